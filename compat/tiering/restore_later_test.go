@@ -106,7 +106,7 @@ func TestLateObjectsAreReportedAndPruned(t *testing.T) {
 		next.Sluice("cluster restore --yes")
 		next.Sluice("produce state -K :", "c:1")
 		next.awaitUploadedTo("state", 2)
-		next.Expect(0, "note: sluice remote prune deletes 1 late object .* of state/0", "remote verify")
+		next.Expect(0, "note: sluice remote prune state deletes 1 late object .* of state/0", "remote verify")
 		next.Expect(1, `\nb +0 +late object +- +unknown +.*run sluice remote prune state\n`, "topic erase state b --check")
 		next.Expect(0, "would delete 1 late object", "remote prune --dry-run")
 		next.Expect(2, "pass --yes", "remote prune state")

@@ -175,7 +175,7 @@ func verificationText(w io.Writer, _ bool, one []objects.Verification) {
 		writeTo(w, "note: the objects of %s await their purge: %s\n", count(int64(len(v.DeletedTopics)), "deleted topic"), wording.SomeOf(v.DeletedTopics))
 	}
 	for _, late := range v.Late {
-		writeTo(w, "note: sluice remote prune deletes %s\n", lateText(late))
+		writeTo(w, "note: sluice remote prune %s deletes %s\n", late.Topic, lateText(late))
 	}
 	writeTo(w, "checked %s (%s) of %s\n", count(v.Objects, "object"), bytesText(v.Bytes), count(int64(v.Partitions), "partition"))
 }
