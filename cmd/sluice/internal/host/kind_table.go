@@ -48,8 +48,8 @@ var sections = []struct {
 			Cause:  "A disk has less free space than its reserve.",
 			Remedy: "Enlarge the disk, or delete records that are no longer needed. A retention limit on a queue also deletes unfinished jobs."},
 		{Name: "disk_filling", Severity: Warning, Readers: Public, Page: "operate/troubleshoot",
-			Cause: "The [headroom](metrics.md) of a disk is below 10 % of its size and 250 GB, and also below 10 GB or the size of the " +
-				"node's logs.",
+			Cause: "The [headroom](metrics.md) of a disk is below 10 % of its size, or below 250 GB on a disk over 2.5 TB. A headroom " +
+				"of 10 GB or more counts only if the node's logs are larger.",
 			Remedy: "As for `disk_full`, before writes fail."},
 		{Name: "wal_volume_shared", Severity: Warning, Readers: Public, Page: "operate/deploy",
 			Cause:  "`sluice.wal.dir` is on the data directory's file system or on the root file system.",
