@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 )
 
@@ -28,6 +30,32 @@ func TestErasureComparesJSONKeysByValue(t *testing.T) {
 		}
 		s.Expect(0, "no value", erase+eraseAndWait)
 		s.Expect(0, "stays", `get people {"id":8}`)
+	})
+}
+
+func TestErasureComparesOnlyJSONKeysWithAHeaderByValue(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startForKeys(t, 1)
+		client := s.Connect()
+		produce := func(topic string, schema byte, key, value string) {
+			header := kgo.RecordHeader{Key: "__key_schema_id", Value: []byte{0, 0, 0, 0, schema}}
+			record := &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value), Headers: []kgo.RecordHeader{header}}
+			s.Must(client.ProduceSync(t.Context(), record).FirstErr())
+		}
+		register(s, "people-key", "json", `{"type":"object"}`)
+		register(s, "pairs-key", "avro", `{"type":"record","name":"Pair","fields":[{"name":"a","type":"int"},{"name":"b","type":"int"}]}`)
+		s.Sluice("topic create people pairs -p 1" + quickErasure + "3000")
+
+		produce("people", 1, `{"id": 7.0}`, "secret")
+		s.Expect(0, "wrote 1 tombstone", `topic erase people {"id":7} --yes`)
+		s.Expect(0, "__key_schema_id", "consume people --offset -1 -n 1 -f %h")
+		s.Expect(0, "no value", `topic erase people {"id":7}`+eraseAndWait)
+
+		// In Avro, the two keys are the JSON number 2 with white space before and after it.
+		produce("pairs", 2, "\n2", "secret")
+		produce("pairs", 2, "2\n", "stays")
+		s.Expect(0, `(?s)wrote 1 tombstone.*no value`, `topic erase pairs {"a":5,"b":25}`+eraseAndWait)
+		s.Expect(0, "stays", "consume pairs -e")
 	})
 }
 

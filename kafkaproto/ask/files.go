@@ -13,6 +13,11 @@ type FileQuery struct {
 	Bucket bool `json:"bucket,omitempty"`
 	// Next is that of the previous result.
 	Next string `json:"next,omitempty"`
+
+	// Texts has the indexes of the keys that are compared by their JSON value with the stored keys that name one of
+	// JSONSchemas. Releases before 0.8 ignore both fields, and compare only bytes.
+	Texts       []int       `json:"texts,omitempty"`
+	JSONSchemas []KeySchema `json:"json_schemas,omitempty"`
 }
 
 // MaxFileKeys is the limit of FileQuery.Keys.
@@ -80,4 +85,8 @@ type Finding struct {
 	Note     string `json:"note,omitempty"`
 	// NeedsAction is true if waiting does not clear the place. Note then has the remedy.
 	NeedsAction bool `json:"needs_action,omitempty"`
+	// Spelling is the stored key in hexadecimal, if it has the JSON value of the requested key but other bytes.
+	Spelling string `json:"spelling,omitempty"`
+	// OmitsSpellings is true if the place has such keys that no finding names.
+	OmitsSpellings bool `json:"omits_spellings,omitempty"`
 }

@@ -1,9 +1,13 @@
 package erasure
 
 import (
-	"fmt"
+	"encoding/hex"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
@@ -23,35 +27,35 @@ type schemaName struct {
 // spellings finds the stored keys that have the JSON value of a requested key, but other bytes (E5).
 type spellings struct {
 	normalizer format.Normalizer
-	// wanted has the index of a requested text, by its schema and its normalized value.
-	wanted   map[schemaName]map[string]int
-	reported map[string]bool
+	schemas    map[schemaName]bool
+	// wanted has the index of a requested text, by its normalized value.
+	wanted   map[string]int
+	reported map[ask.Finding]bool
 }
 
-// wantSpellings selects the keys to compare by value. A client that is given a text with a JSON Schema requests the text
-// both as it is and after the schema's prefix. It does so for no other format, and not for a key that is given as bytes.
+// wantSpellings selects the keys to compare by value.
 func (p *page) wantSpellings() error {
-	p.spellings.wanted = make(map[schemaName]map[string]int)
-	p.spellings.reported = make(map[string]bool)
-	for _, key := range p.Keys {
-		frame, err := format.ParseFrame(key, nil)
-		text, paired := p.keys[string(frame.Body)]
-		if err != nil || !paired {
-			continue
+	if len(p.Texts) > len(p.Keys) {
+		return kafkaproto.Faultf(kerr.InvalidRequest, "the query has %d texts, but only %d keys", len(p.Texts), len(p.Keys))
+	}
+
+	p.spellings.schemas = make(map[schemaName]bool)
+	for _, schema := range p.JSONSchemas {
+		p.spellings.schemas[schemaName{id: schema.ID, guid: schema.GUID}] = true
+	}
+
+	p.spellings.wanted = make(map[string]int)
+	p.spellings.reported = make(map[ask.Finding]bool)
+	for _, text := range p.Texts {
+		if text < 0 || text >= len(p.Keys) {
+			return kafkaproto.Faultf(kerr.InvalidRequest, "text %d is not an index of the %d keys", text, len(p.Keys))
 		}
-		if err := p.Need(format.NormalizerByteCost * len(key)); err != nil {
+		if err := p.Need(format.NormalizerByteCost * len(p.Keys[text])); err != nil {
 			return err
 		}
-
-		value, ok := p.spellings.normalizer.Normalize(frame.Body)
-		if !ok {
-			continue
+		if value, ok := p.spellings.normalizer.Normalize(p.Keys[text]); ok {
+			p.spellings.wanted[string(value)] = text
 		}
-		schema := schemaName{id: frame.ID, guid: frame.GUID}
-		if p.spellings.wanted[schema] == nil {
-			p.spellings.wanted[schema] = make(map[string]int)
-		}
-		p.spellings.wanted[schema][string(value)] = text
 	}
 	return nil
 }
@@ -63,8 +67,7 @@ func (s *scan) noteSpelling(b batch.Batch, r *batch.Record) error {
 		return nil
 	}
 	frame, err := format.ParseFrame(r.Key, keyHeader(r))
-	wanted := p.spellings.wanted[schemaName{id: frame.ID, guid: frame.GUID}]
-	if named := err == nil && wanted != nil; !named {
+	if isJSON := err == nil && p.spellings.schemas[schemaName{id: frame.ID, guid: frame.GUID}]; !isJSON {
 		return nil
 	}
 	if err := p.Need(bufferBytes + len(b) + format.NormalizerByteCost*len(frame.Body)); err != nil {
@@ -72,27 +75,36 @@ func (s *scan) noteSpelling(b batch.Batch, r *batch.Record) error {
 	}
 
 	value, ok := p.spellings.normalizer.Normalize(frame.Body)
-	key, equal := wanted[string(value)]
+	key, equal := p.spellings.wanted[string(value)]
 	if !ok || !equal {
 		return nil
 	}
 
 	f := s.like
-	f.Key = key
 	if f.NeedsTombstone { // A tombstone for the requested bytes would not remove this value.
-		remedy := "a long key has the same JSON value; erase it with --key-format hex"
-		if len(r.Key) <= maxShownKey { // Clients read the bytes from this text.
-			remedy = fmt.Sprintf("the key is stored in another spelling; erase it with --key-format hex %x", r.Key)
-		}
-		f = needsAction(f.Partition, f.Place, remedy)
-		f.Key = key
+		f = spellingFinding(f, r.Key)
 	}
-	if at := fmt.Sprint(f); !p.spellings.reported[at] {
-		p.spellings.reported[at] = true
+	f.Key = key
+	if !p.spellings.reported[f] {
+		p.spellings.reported[f] = true
 		p.add(f)
 	}
+
 	if len(p.spellings.reported) == maxSpellings {
-		p.add(needsAction(f.Partition, f.Place, "the keys have too many spellings; name fewer keys"))
+		full := needsAction(f.Partition, f.Place, "the keys have too many spellings; name fewer keys")
+		full.OmitsSpellings = true
+		p.add(full)
 	}
 	return nil
+}
+
+// spellingFinding names a stored key in the place of another finding.
+func spellingFinding(like ask.Finding, stored []byte) ask.Finding {
+	f := needsAction(like.Partition, like.Place, "the key is stored in another spelling; erase it with --key-format hex")
+	if len(stored) > maxShownKey {
+		f.OmitsSpellings = true
+	} else {
+		f.Spelling = hex.EncodeToString(stored)
+	}
+	return f
 }

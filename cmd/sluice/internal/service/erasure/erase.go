@@ -109,6 +109,11 @@ func (c *Check) Tombstones(ctx context.Context) (all []Tombstone, err error) {
 		unled = slices.DeleteFunc(slices.Sorted(maps.Keys(c.ends)), s.isLed)
 	}
 	c.ends = nil // A check must cover the tombstones.
+	if c.Keys.byValue() {
+		if err := s.checkSpellings(unled); err != nil {
+			return nil, err
+		}
+	}
 
 	for form, stored := range c.Keys.forms {
 		newest := make(map[int32]ask.NewestRecord)
@@ -152,7 +157,12 @@ func (c *Check) tombstone(form int, partition int32) Tombstone {
 	if keys.mapper == nil {
 		return t
 	}
-	if header := keys.mapper.Header(keys.named[t.Key], t.Record.Key); header != nil {
+
+	text := keys.named[t.Key]
+	if keys.isSpelling(t.Key, t.Record.Key) { // Without a prefix, such a key is its own text.
+		text = t.Record.Key
+	}
+	if header := keys.mapper.Header(text, t.Record.Key); header != nil {
 		t.Record.Headers = []kgo.RecordHeader{{Key: schemas.Key.Header(), Value: header}}
 	}
 	return t

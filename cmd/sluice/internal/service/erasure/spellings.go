@@ -4,34 +4,52 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
-// A broker compares a key by its JSON value if one request has the text both as it is and after a schema's prefix.
+// jsonSchemas returns the schemas under which the keys may be stored in spellings that only the files show.
+func (k *Keys) jsonSchemas() []ask.KeySchema {
+	if k == nil || k.mapper == nil || !slices.ContainsFunc(k.named, json.Valid) {
+		return nil
+	}
+	return k.mapper.JSONSchemas()
+}
 
-// spellingNote precedes the stored bytes in the note of a finding. Older clients print it, so it is also a remedy.
-const spellingNote = "the key is stored in another spelling; erase it with --key-format hex "
+// byValue reports whether a search that compares only bytes could miss a key.
+func (k *Keys) byValue() bool { return len(k.jsonSchemas()) > 0 && k.mapper.SawSchemas() }
 
-// byValue reports whether the keys may be stored in spellings that only the files show.
-func (k *Keys) byValue() bool { return k.mapper != nil && k.mapper.HasJSONSchema() }
+// compareByValue makes a query find the other spellings of its keys.
+func (k *Keys) compareByValue(q *ask.FileQuery) {
+	q.Texts = nil
+	q.JSONSchemas = k.jsonSchemas()
+	if len(q.JSONSchemas) == 0 {
+		return
+	}
+
+	for i, form := range q.Keys {
+		if slices.ContainsFunc(k.named, func(text []byte) bool { return bytes.Equal(text, form) }) {
+			q.Texts = append(q.Texts, i)
+		}
+	}
+}
 
 // learnSpelling reports whether a finding names another spelling of a key. That is a form from the next expand on.
 func (k *Keys) learnSpelling(f ask.Finding) bool {
-	digits, found := strings.CutPrefix(f.Note, spellingNote)
-	stored, err := hex.DecodeString(digits)
-	if !found || err != nil || f.Key < 0 || !k.byValue() {
+	stored, err := hex.DecodeString(f.Spelling)
+	if len(stored) == 0 || err != nil || f.Key < 0 {
 		return false
 	}
 
 	owner := k.owners[f.Key]
-	if !slices.ContainsFunc(k.spellings[owner], func(other []byte) bool { return bytes.Equal(other, stored) }) {
+	if !k.isSpelling(owner, stored) {
 		k.spellings[owner] = append(k.spellings[owner], stored)
 	}
 	if frame, err := format.ParseFrame(stored, nil); err == nil { // checkTypes knows a type by this form.
@@ -41,24 +59,21 @@ func (k *Keys) learnSpelling(f ask.Finding) bool {
 	return true
 }
 
-// batch returns the indexes of the forms for one request, and the first form of the next. It repeats the text of a key
-// whose forms began in an earlier request.
-func (k *Keys) batch(first, total int) (indexes []int, next int) {
-	for next = first; next < total; next++ {
-		more := []int{next}
-		if first > 0 && k != nil && k.byValue() {
-			text := k.named[k.owners[next]]
-			at := slices.IndexFunc(k.forms[:first], func(form []byte) bool { return bytes.Equal(form, text) })
-			if at >= 0 && !slices.Contains(indexes, at) {
-				more = append(more, at)
-			}
+func (k *Keys) isSpelling(owner int, form []byte) bool {
+	return slices.ContainsFunc(k.spellings[owner], func(other []byte) bool { return bytes.Equal(other, form) })
+}
+
+// checkSpellings fails if the survey may have missed a spelling that needs a tombstone. The partitions of unled otherwise
+// rely on lookups, which compare bytes.
+func (s *survey) checkSpellings(unled []int32) error {
+	for _, v := range s.sightings {
+		failed := v.Key < 0 && v.WithinMs < 0 && !v.NeedsAction
+		needed := v.broker == noBroker || v.broker == s.layout.topic.Partitions[v.Partition].Leader
+		if v.OmitsSpellings || (failed && needed && slices.Contains(unled, v.Partition)) {
+			return service.Errorf(service.Unavailable, "cannot find every spelling of the keys in partition %d: %s: %s", v.Partition, v.Place, v.Note)
 		}
-		if len(indexes)+len(more) > ask.MaxFileKeys {
-			break
-		}
-		indexes = append(indexes, more...)
 	}
-	return indexes, next
+	return nil
 }
 
 // comparingBytes returns a sighting for each partition, unless a broker is known to compare keys by value.
@@ -80,6 +95,7 @@ func (c *Check) comparingBytes(ctx context.Context, to kmsg.Requestor, broker in
 	for partition := range c.ends {
 		v := unsearched(partition, broker, "broker", "comparing JSON keys by value needs Sluice 0.8; upgrade it, or use --key-format hex")
 		v.NeedsAction = err == nil
+		v.OmitsSpellings = err == nil
 		if err != nil {
 			v.Note = err.Error()
 		}

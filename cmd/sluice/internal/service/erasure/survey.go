@@ -41,6 +41,7 @@ type replicaForm struct {
 
 // survey is the result of one search of the files.
 type survey struct {
+	layout    *layout
 	sightings []sighting
 	newest    map[replicaForm]ask.NewestRecord
 	// leaders has the partitions whose leader has reported the newest record of every form. The others need lookups.
@@ -57,11 +58,13 @@ func (s *survey) isLed(partition int32) bool {
 func (c *Check) survey(ctx context.Context, leadersOnly bool) (*survey, error) {
 	_, _ = c.Keys.expand() // The files can still resolve a doubt, by showing plain keys.
 	for {
+		schemas := len(c.Keys.jsonSchemas())
 		s, err := c.surveyOnce(ctx, leadersOnly)
 		if err != nil {
 			return nil, err
 		}
 		added, err := c.Keys.expand()
+		added = added || len(c.Keys.jsonSchemas()) > schemas
 		if err != nil || !added {
 			return s, err
 		}
@@ -75,6 +78,7 @@ func (c *Check) surveyOnce(ctx context.Context, leadersOnly bool) (*survey, erro
 		return nil, err
 	}
 	s := &survey{sightings: layout.unsearchable(c.ends), newest: make(map[replicaForm]ask.NewestRecord), leaders: make(map[int32]int32)}
+	s.layout = layout
 	ends := make(map[int32]kafkaproto.Offset)
 	for partition, end := range c.ends {
 		ends[partition] = max(end, 0)
@@ -159,12 +163,8 @@ func (c *Check) merge(ctx context.Context, s *survey, broker int32, result *ask.
 func (c *Check) search(ctx context.Context, to kmsg.Requestor, broker int32, q ask.FileQuery) ask.FileResult {
 	all := ask.FileResult{Broker: noBroker}
 	for keys, first := q.Keys, 0; ; {
-		indexes, next := c.Keys.batch(first, len(keys))
-		q.Keys = make([][]byte, len(indexes))
-		for i, form := range indexes {
-			q.Keys[i] = keys[form]
-		}
-
+		q.Keys = keys[first:min(first+ask.MaxFileKeys, len(keys))]
+		c.Keys.compareByValue(&q)
 		page, err := c.searchPage(ctx, to, &q)
 		misdirected := err == nil && broker != noBroker && int32(page.Broker) != broker
 		if misdirected {
@@ -182,9 +182,9 @@ func (c *Check) search(ctx context.Context, to kmsg.Requestor, broker int32, q a
 			return all
 		}
 
-		appendPage(&all, page, indexes)
+		appendPage(&all, page, first)
 		if q.Next = page.Next; q.Next == "" {
-			first = next
+			first += ask.MaxFileKeys
 		}
 		if q.Next == "" && first >= len(keys) {
 			return all
@@ -192,16 +192,16 @@ func (c *Check) search(ctx context.Context, to kmsg.Requestor, broker int32, q a
 	}
 }
 
-// appendPage adds a page whose keys have some indexes of the forms.
-func appendPage(all, page *ask.FileResult, indexes []int) {
+// appendPage adds a page whose keys begin at an index of the forms.
+func appendPage(all, page *ask.FileResult, first int) {
 	for _, f := range page.Findings {
 		if f.Key >= 0 {
-			f.Key = indexes[f.Key]
+			f.Key += first
 		}
 		all.Findings = append(all.Findings, f)
 	}
 	for _, r := range page.Newest {
-		r.Key = indexes[r.Key]
+		r.Key += first
 		all.Newest = append(all.Newest, r)
 	}
 	all.Broker = page.Broker

@@ -172,9 +172,22 @@ func (m *Mapper) add(ctx context.Context, registry *schemas.Registry, v schemas.
 // OnlySchemas reports whether every key that the mapper has seen with a value names a schema.
 func (m *Mapper) OnlySchemas() bool { return len(m.seen) > 0 && !m.plain }
 
-// HasJSONSchema reports whether a stored key or the topic's subject has a JSON Schema.
-func (m *Mapper) HasJSONSchema() bool {
-	return slices.ContainsFunc(m.encoders, func(e *encoder) bool { return e.schema.Type() == format.JSON })
+// SawSchemas reports whether a stored key names a schema.
+func (m *Mapper) SawSchemas() bool { return len(m.seen) > 0 }
+
+// JSONSchemas returns the JSON Schemas of the stored keys and of the topic's subject, each by its ID and by its GUID.
+func (m *Mapper) JSONSchemas() (all []ask.KeySchema) {
+	for _, e := range m.encoders {
+		if e.schema.Type() != format.JSON {
+			continue
+		}
+		for _, form := range e.frame([]byte("0"), true, false) { // A frame needs a body.
+			if frame, err := format.ParseFrame(form, nil); err == nil {
+				all = append(all, ask.KeySchema{ID: frame.ID, GUID: frame.GUID})
+			}
+		}
+	}
+	return all
 }
 
 // Forms returns the text, followed by its other forms. An error means that the topic may store the key in yet another

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -77,7 +78,8 @@ func (n *Names) sortByRelevance(uploaded time.Time) {
 
 func (n *Names) read(ctx context.Context, item bucket.Item) {
 	n.reads++
-	if n.Need(decodedCopies*int(min(item.Size, maxFileSize))) != nil {
+	// A request that cannot get its memory fails as a whole, which a name is not worth.
+	if decodedCopies*item.Size > int64(memory.MaxDecoded()/2) || n.Need(decodedCopies*int(item.Size)) != nil {
 		return
 	}
 	backup, _ := parseKey(item.Key) // Of has checked it.
