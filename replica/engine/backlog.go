@@ -102,7 +102,8 @@ func (r *replicated) commitsNeed(to uint64) bool {
 		switch {
 		case p.ID == to:
 			votes = true
-		case !r.e.isDead(p.Node) && !r.unfit[p.ID]:
+		case r.e.isDead(p.Node) || r.unfit[p.ID]:
+		case r.backlogs[p.ID] == nil || p.ID < to: // Of two followers that lag, the first is exempt.
 			available++
 		}
 	}

@@ -84,13 +84,14 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 	retries := op.b.retriesFor(min(max(millis(req.TimeoutMillis)/10*9, leastEnlistWait), longestEnlistWait))
 	for len(q.Partitions) > 0 {
 		errs := make(map[kafkaproto.TopicPartition]error)
+		asked := op.b.Clock.Now()
 		op.verify(q.Request, retries.until, errs)
 		again := op.question(req, now)
 
 		voided := len(errs) < len(q.Partitions) && !maps.Equal(q.guards, again.guards)
 		mayRecover := enlistMayRecover(errs[q.Partitions[0]], q.Version)
 		if errors.Is(errs[q.Partitions[0]], kerr.ConcurrentTransactions) {
-			retries.pause = stuckMarkerPause
+			retries.pause = min(stuckMarkerPause, op.b.Clock.Now().Sub(asked)) // A coordinator of 0.7 holds it for 100 ms.
 		}
 		if (voided || mayRecover) && retries.wait(op.r) {
 			next := op.question(req, now)
