@@ -158,6 +158,7 @@ func (b *Balancer) done(res meta.Result, err error) {
 }
 
 // tellWithin bounds how long a report may take.
+// A report is one call, so it need not follow the distance.
 const tellWithin = 5 * time.Second
 
 // tell tells the active controller what is new.

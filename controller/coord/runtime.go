@@ -34,6 +34,7 @@ type Options[In, Out any] struct {
 	BatchBytes int
 	// CommitTimeout bounds how long an answer waits for the commit of what it shows; then its
 	// client is told COORDINATOR_NOT_AVAILABLE, and what was written stays. 0 is 5 s.
+	// A commit takes one round trip, so it need not follow the distance.
 	CommitTimeout time.Duration
 	// LoadBytes is what is replayed before other shards have their turn; 0 is 1 MiB.
 	LoadBytes int

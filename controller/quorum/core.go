@@ -15,6 +15,7 @@ import (
 
 const (
 	// commandTimeout bounds how long a command waits for an active controller, and for its effect.
+	// Forwarding and committing take a few round trips, so it need not follow the distance.
 	commandTimeout = 20 * time.Second
 	// retryFirst and retryMost lie between two tries to forward a command.
 	retryFirst, retryMost = 20 * time.Millisecond, 500 * time.Millisecond

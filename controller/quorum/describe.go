@@ -36,6 +36,7 @@ type QuorumReplica struct {
 }
 
 // quorumTimeout bounds the question to the active controller.
+// That is one call, so it need not follow the distance.
 const quorumTimeout = 5 * time.Second
 
 // Quorum asks the active controller for the state of the replicas. NOT_CONTROLLER: there is none, or it

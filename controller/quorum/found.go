@@ -66,6 +66,7 @@ type Founding struct {
 }
 
 const (
+	// None of these follows the distance: the shorter timeout holds 20 round trips of 150 ms, and a handshake takes four.
 	firstPause   = 10 * time.Millisecond  // doubles up to roundPause
 	roundPause   = 200 * time.Millisecond // between two rounds of asking the seeds
 	roundTimeout = 3 * time.Second        // for a seed's answer
@@ -325,6 +326,7 @@ func decodeJoined(b []byte) (joined, error) {
 }
 
 // knockAfter is how long a starting member waits to be registered before it asks as one that joins.
+// A registration takes a few round trips, so it need not follow the distance.
 const knockAfter = 2 * time.Second
 
 // knock registers a member that was unregistered: the others talk to it only as to somebody who joins.

@@ -19,6 +19,7 @@ const (
 	// InviteEvery is how often a broker calls Invite for a peer that is down.
 	InviteEvery = 400 * time.Millisecond
 	// inviteWait is how long fewer than three seeds, or dedicated controllers, wait for an invitation before they bootstrap a cluster.
+	// It covers one pause, a handshake and a call at a round trip of 150 ms.
 	inviteWait = 5 * InviteEvery
 )
 

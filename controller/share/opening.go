@@ -17,6 +17,7 @@ import (
 const (
 	openingHolder = "opening share partitions"
 	// openingMs is the minimum duration of a hold. It covers the election of a coordinator and several of its sweeps.
+	// It need not follow the distance, because an election takes only a few round trips.
 	openingMs = 30_000
 )
 

@@ -41,8 +41,10 @@ type EligibleChange struct {
 
 const (
 	// leaderlessTicks is how long a replica waits for an election while its peer's broker is alive.
+	// An election takes two round trips, so it need not follow the distance.
 	leaderlessTicks = 30
 	// stalledTicks is how long a leader waits for a follower that is alive but acknowledges nothing.
+	// An acknowledgement takes one round trip, so it need not follow the distance.
 	stalledTicks = 50
 	// eligibleRetryTicks is the pause after a request to the controller has failed.
 	eligibleRetryTicks = 2

@@ -31,6 +31,7 @@ func (r *replicated) hasRoom(n kafkaproto.NodeID) bool {
 }
 
 // wayTicks lies between two tries to make way: the time that an election takes.
+// It holds 13 round trips of 150 ms, and a transfer of leadership takes three.
 const wayTicks = 20
 
 // makeWay hands over when this broker's disk takes no records and another's does: clients would be refused
@@ -67,6 +68,7 @@ const (
 	// unsettledMost is how much a leader without a majority takes (ruling 14): it may all be cut off again.
 	unsettledMost = 64 << 20
 	// unsettledTicks is how long it must have lasted: a fast writer gets as far within one slow sync.
+	// Each commit restarts the count and takes one round trip, so it need not follow the distance.
 	unsettledTicks = 10
 )
 

@@ -36,6 +36,7 @@ const (
 )
 
 // shipTicks is how long a leader waits for a replica to read more of an open stream.
+// A reader grants more credit after one round trip, so it need not follow the distance.
 const shipTicks = 100
 
 // announceTicks is how long a leader waits for a replica to open the stream. The announcement may have been lost, or

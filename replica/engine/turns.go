@@ -34,6 +34,7 @@ const (
 	// trips on the wire, where it needs neither a processor nor a disk.
 	turnsRoundTrip = 10 * time.Millisecond
 	// turnTicks is when raft has given up a transfer.
+	// A transfer takes up to three round trips, which fit twice at 150 ms.
 	turnTicks = 10
 	awaits    = -1
 )

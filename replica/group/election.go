@@ -26,6 +26,7 @@ const (
 	// noticeEvery is the number of ticks between notices.
 	noticeEvery = 2
 	// noticeLasts is the number of ticks for which a notice or a vote shows that an election is in progress.
+	// Notices are repeated without waiting for a response, so distance does not lengthen the gaps between them.
 	noticeLasts = 5
 	// maxNoticeTicks limits the notices for one vote, so that a hung disk cannot block an election that could be
 	// repeated without it. A vote can wait for two commit rounds of several syncs each.

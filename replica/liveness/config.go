@@ -23,6 +23,7 @@ type Replicas interface {
 }
 
 // Config is what a machine needs to know. A zero duration, number or size takes the default.
+// SilentAfter and DoubtAfter bound the gaps between one-way heartbeats, which distance does not lengthen.
 type Config struct {
 	// Node is this broker, and Incarnation what tells this start of it from all others. Incarnations
 	// are compared for equality only.

@@ -29,6 +29,7 @@ const (
 	callVersion = 2
 	// patience is how long a call waits for markers to be committed before it is answered without them (K4), and
 	// longPatience the same in the lane of those that were late before. It is less than the timeout of a call.
+	// Neither follows the distance: the leader measures them, and a commit takes one round trip.
 	patience     = 500 * time.Millisecond
 	longPatience = 8 * time.Second
 )

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
+// manageTimeout need not follow the distance, because it holds over 60 round trips of 150 ms.
 const (
 	// maxManageRequests bounds the concurrent requests for topics, groups and the cluster.
 	maxManageRequests = 32

@@ -31,6 +31,7 @@ const (
 
 const (
 	// recordsWithin bounds the search for one answer.
+	// It need not follow the distance, because it holds 200 round trips of 150 ms.
 	recordsWithin = 30 * time.Second
 	// recordsUsual is how many versions one JSON answer has, unless limit says otherwise.
 	recordsUsual = 100

@@ -23,6 +23,7 @@ const MethodUnread uint16 = 0x200
 var methodUnread = host.Method[[]asked, []told]{ID: MethodUnread, Request: host.JSON[[]asked](), Response: host.JSON[[]told](), Timeout: time.Second}
 
 const (
+	// allAskedWithin need not follow the distance: leaders are asked in parallel, and 20 calls to each fit at 150 ms.
 	askedMost      = 5000            // positions in one call; MaxCall has room for three times as many
 	allAskedWithin = 3 * time.Second // for all calls of a scrape
 )

@@ -27,6 +27,7 @@ import (
 
 const (
 	// relayWithin bounds the wait for a coordinator.
+	// It need not follow the distance, because it holds over 60 round trips of 150 ms.
 	relayWithin = 10 * time.Second
 	// bodyMost bounds what is read of a request's body.
 	bodyMost = 64 << 10

@@ -37,6 +37,7 @@ func (b *Broker) addRaftVoter(r *Request) {
 }
 
 // voterTimeout bounds how long a change of the voters is waited for.
+// It need not follow the distance, because it holds 200 round trips of 150 ms.
 const voterTimeout = 30 * time.Second
 
 // voter checks what names a voter.

@@ -30,8 +30,10 @@ const MethodFind uint16 = 0x202
 
 const (
 	// findWithin bounds the work on one question, whatever the client would wait for.
+	// Leaders are asked in parallel, so distance takes only a few round trips of it.
 	findWithin = 10 * time.Second
 	// findOverrun is how long after the deadline each remaining partition is still searched for one batch.
+	// It limits a leader's own work, and findTransfer covers the round trip.
 	findOverrun = 250 * time.Millisecond
 	// findTransfer is how long after the deadline a leader that is alive may take to send its results, which can be
 	// large. It is less than the 10 s that franz-go adds to a request's timeout by default.

@@ -14,6 +14,7 @@ import (
 
 const (
 	// settingsLeaseLength bounds the age of the settings by which a broker of a cluster deletes records.
+	// A renewal takes a few round trips, so at 150 ms it ends long before the lease does.
 	settingsLeaseLength = 3 * time.Second
 	settingsRenewal     = time.Second
 	// settingsStaleAfter keeps an election of the controller from counting as a problem.

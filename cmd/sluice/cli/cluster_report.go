@@ -25,6 +25,7 @@ import (
 )
 
 // nodeReportTimeout is longer than a node takes to give up.
+// The margin of 10 s holds over 60 round trips of 150 ms.
 const nodeReportTimeout = 40 * time.Second
 
 func (e *env) clusterReportCommand() *cobra.Command {

@@ -165,6 +165,7 @@ const (
 
 // otherwise is how long a partition may neither move nor be where it was sent, until somebody else must have
 // changed it.
+// Brokers learn of a change within a few round trips, so it need not follow the distance.
 const otherwise = 10 * time.Second
 
 // arrived waits until partitions are where they were sent and in sync, and all brokers know it: the next command

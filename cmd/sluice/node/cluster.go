@@ -220,8 +220,10 @@ func (n *Node) seedHosts() []string {
 const (
 	// admittedWithin is how long a starting broker waits to hear who leads what before it serves clients
 	// all the same: they are told that there is no leader then, and ask again.
+	// Connecting and hearing from the peers take a few round trips, so it need not follow the distance.
 	admittedWithin = 10 * time.Second
 	// announceWithin is how long a stopping broker waits for the active controller to take note of it.
+	// That is one metadata command, and 13 round trips of 150 ms fit.
 	announceWithin = 2 * time.Second
 	// handOverWithin is how long a stopping broker waits for others to lead what it led.
 	handOverWithin = 5 * time.Second

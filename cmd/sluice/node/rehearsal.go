@@ -23,6 +23,7 @@ const (
 	// rehearsalPatience is how long a request waits for a new result. It is less than askWithin.
 	rehearsalPatience = 400 * time.Millisecond
 	// ownRehearsalPatience applies if the node is asked about its own restart, so that no other node waits for it.
+	// It need not follow the distance, because a rehearsal that ends later serves the next request.
 	ownRehearsalPatience = 2 * time.Second
 	// rehearsedPeers bounds the handshakes of a rehearsal. Each node takes the next ones by id, so all are covered.
 	rehearsedPeers = 4

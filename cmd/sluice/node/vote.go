@@ -10,6 +10,7 @@ import (
 )
 
 // votersWithin is how long a stopping voter waits for a change of the voters, which may need its vote.
+// A change takes a few commits, so it need not follow the distance.
 const votersWithin = 10 * time.Second
 
 // votersChange reports whether the metadata's voters are being changed, and this node is one of them or the change may

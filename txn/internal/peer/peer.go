@@ -13,6 +13,7 @@ const (
 	// take less than 300 KB, well below transport.MaxCall.
 	MaxPartitions = 1000
 
+	// timeout need not follow the distance: it leaves 2 s for the round trip of a call that is held for 8 s.
 	timeout = 10 * time.Second
 )
 

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
+// requestTimeout need not follow the distance, because it holds 100 round trips of 150 ms.
 const (
 	maxRequests       = 8
 	maxFormBytes      = 256 << 10

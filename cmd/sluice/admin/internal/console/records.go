@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/log/selector"
 )
 
+// scanTime need not follow the distance: every partition is read at least once, and the user can continue the search.
 const (
 	maxRecords   = 500
 	tailRecords  = 200

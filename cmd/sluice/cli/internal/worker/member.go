@@ -17,6 +17,7 @@ import (
 )
 
 // deletedAfter is the time after which an unknown topic counts as deleted. A broker may learn of a new topic late.
+// Distance adds only a few round trips to that delay.
 const deletedAfter = 5 * time.Second
 
 // ErrDeleted ends a worker whose topic is gone, or has another id.

@@ -25,6 +25,7 @@ import (
 
 const (
 	// requestTimeout bounds the time that a request parses, compares and waits for the active controller.
+	// A write takes up to six round trips, so it need not follow the distance.
 	requestTimeout = 25 * time.Second
 	// freshWithin is how long a read waits for a refresh before it uses the local image (S2). A refresh takes two
 	// round trips, and may wait for the one before it.

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
+// reopenTimeout covers one change of a setting, which takes a few round trips at any distance.
 const (
 	// closedMaxBytes is the max.message.bytes under which a topic rejects every batch.
 	closedMaxBytes = "1"

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
+// abortTimeout need not follow the distance: 13 round trips of 150 ms fit, and no result depends on the wait.
 const (
 	maxBatchRecords = 500
 	maxBatchBytes   = 4 << 20

@@ -25,6 +25,7 @@ import (
 var Levels = []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}
 
 // restoreModeTimeout bounds the request that ends an import, which is also sent after a cancellation.
+// That is one request, so it need not follow the distance.
 const restoreModeTimeout = 10 * time.Second
 
 // FormatOf returns the format that has a name, or else that of a file's extension. It returns "" if there is none.

@@ -25,6 +25,7 @@ import (
 
 const (
 	// requestTimeout bounds a round of small requests.
+	// It need not follow the distance, because it holds over 130 round trips of 150 ms.
 	requestTimeout = 20 * time.Second
 	// retryEvery is the longest time between readings without a lease.
 	retryEvery = 2 * time.Second
