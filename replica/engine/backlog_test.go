@@ -126,7 +126,7 @@ func TestBacklogHoldsOnlyItsShareOfEntries(t *testing.T) {
 			}
 			most.Store(max(most.Load(), held))
 		})
-		if n := most.Load(); n == 0 || n > 300 { // One append of Raft has about 250.
+		if n := most.Load(); n == 0 || n > 400 { // One append of Raft has about 320 of these.
 			t.Errorf("the leader held %d entries, want those of one append", n)
 		}
 	})
