@@ -115,7 +115,9 @@ func (c *copier) charge(bytes int, rate int64, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.bytes += int64(bytes); rate > 0 {
-		c.paidAt = max(c.paidAt, c.r.o.Clock.Steady()-max(scanInterval, took)) + time.Duration(bytes)*time.Second/time.Duration(rate)
+		// A response that has stalled must not earn a burst.
+		credit := max(scanInterval, min(took, fetchWaitMillis*time.Millisecond+4*c.roundTrip))
+		c.paidAt = max(c.paidAt, c.r.o.Clock.Steady()-credit) + time.Duration(bytes)*time.Second/time.Duration(rate)
 	}
 }
 
