@@ -12,6 +12,9 @@ import (
 // the epochs, at a block of 4 KiB each. With thousands of logs that exceeds the reserve.
 const logFilesBytes = 8 * 4 << 10
 
+// worthCompactingBytes is the size from which compacting a segment can free far more than the files of its roll take.
+const worthCompactingBytes = 32 * logFilesBytes
+
 // errReserved satisfies vfs.IsNoSpace, so that housekeeping treats the reserve as it treats the end of the disk.
 var errReserved = fmt.Errorf("the remaining disk space is reserved (sluice.disk.reserve.bytes): %w", syscall.ENOSPC)
 
@@ -86,8 +89,9 @@ func indexBytes(seg *segment.Segment) int64 {
 // diskBytes estimates the disk space for writing the producer state, and the indexes that must precede it.
 func (sc sidecar) diskBytes() int64 { return logFilesBytes + int64(len(sc.ours)+len(sc.kafka)) }
 
-// saveProducers durably writes the producer state before the segments that could rebuild it are deleted. Lack of space
-// is no reason to keep them. The caller holds dirMu.
+// saveProducers durably writes the producer state before the segments that could rebuild it are deleted. On a low disk
+// it returns errStop if the state is larger than they are: the deletion would free nothing, and an older state could leave a
+// transaction open whose marker is deleted. Otherwise lack of space is no reason to keep them. The caller holds dirMu.
 func (l *Log) saveProducers(deleted []*segment.Segment) error {
 	sc := l.snapshotNow()
 	growth := sc.diskBytes()
@@ -95,7 +99,7 @@ func (l *Log) saveProducers(deleted []*segment.Segment) error {
 		growth -= seg.Size()
 	}
 	if growth > 0 && l.admit(freesSpace, growth) != nil {
-		return nil
+		return errStop
 	}
 
 	if err := l.syncSidecar(sc); !vfs.IsNoSpace(err) {

@@ -226,11 +226,44 @@ func TestHousekeepingStopsAtItsFloor(t *testing.T) {
 			r.wantFree(c.purpose.floor(r.reserve))
 
 			for _, l := range r.logs {
+				if c.config.RetentionAge > 0 && l.Size() == 0 && !hasProducerState(r, l) {
+					t.Fatalf("%s was emptied without its producer state", l.tp)
+				}
+			}
+
+			r.disk.setFree(1 << 40)
+			r.run(2, 30*time.Second)
+			for _, l := range r.logs {
 				if c.config.RetentionAge > 0 && l.Size() > 0 {
 					t.Fatalf("%s keeps %d expired bytes", l.tp, l.Size())
 				}
 			}
 		})
+	}
+}
+
+func hasProducerState(r *crowdedStore, l *Log) bool {
+	for _, e := range must(r.disk.ReadDir(l.dir)) {
+		if e.Name() == fmt.Sprintf("%020d.producers", l.EndOffset()) {
+			return true
+		}
+	}
+	return false
+}
+
+// A follower appends until half of the reserve is left.
+func TestLargeCompactedSegmentRollsOnAFullFollower(t *testing.T) {
+	r := newCrowdedStore(t, 500, Config{Compact: true, SegmentAge: time.Minute})
+	l := r.logs[0]
+	for l.Size() < worthCompactingBytes {
+		appendTo(t, l, keyed(clock.Millis(r.clk.Now()), "key", []string{strings.Repeat("v", 100_000)}))
+	}
+	r.commit()
+	r.disk.setFree(r.reserve / 2)
+
+	r.run(8, 30*time.Second)
+	if l.Size() > worthCompactingBytes/2 {
+		t.Errorf("the log still has %d bytes", l.Size())
 	}
 }
 

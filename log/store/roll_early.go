@@ -51,6 +51,9 @@ func (l *Log) rollIfAged() error {
 	if c.Compact {
 		purpose = keepsLimit
 	}
+	if c.Compact && active.Size() >= worthCompactingBytes { // the cleaner sees only sealed segments
+		purpose = freesSpace
+	}
 	if l.admit(purpose, l.store.janitor.backlog.diskBytes()+indexBytes(active)) != nil {
 		return nil
 	}
