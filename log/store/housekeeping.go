@@ -108,6 +108,13 @@ func (l *Log) saveProducers(deleted []*segment.Segment) error {
 	return nil
 }
 
+// mayRollToDelete reports whether retention may roll a log that has expired as a whole. The files of a tiny log's roll would
+// stay, if saveProducers then postponed the deletion.
+func (l *Log) mayRollToDelete() bool {
+	growth := 2*logFilesBytes - l.Size() // the roll's files, and the producer state
+	return growth <= 0 || l.admit(freesSpace, l.store.janitor.backlog.diskBytes()+growth) == nil
+}
+
 // closeSegment closes a segment. On a low disk it leaves the indexes of an active one to the next start.
 func (l *Log) closeSegment(seg *segment.Segment) error {
 	if !seg.Sealed() && l.admit(savesTime, indexBytes(seg)) != nil {

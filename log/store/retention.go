@@ -51,7 +51,7 @@ func (l *Log) expire(nowMs int64) error {
 	if l.list.Pinned() {
 		return nil // a snapshot of it is being shipped
 	}
-	if n > 0 && n == len(l.list.Local()) {
+	if n > 0 && n == len(l.list.Local()) && l.mayRollToDelete() {
 		if err := l.Roll(); err != nil && !vfs.IsNoSpace(err) { // the others go all the same
 			return err
 		}
