@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
-	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 func TestRepeatedWaitAwaitsTheRunningReassignment(t *testing.T) {
