@@ -43,7 +43,7 @@ func TestErasureComparesOnlyJSONKeysWithAHeaderByValue(t *testing.T) {
 			s.Must(client.ProduceSync(t.Context(), record).FirstErr())
 		}
 		register(s, "people-key", "json", `{"type":"object"}`)
-		register(s, "pairs-key", "avro", `{"type":"record","name":"Pair","fields":[{"name":"a","type":"int"},{"name":"b","type":"int"}]}`)
+		register(s, "pairs-key", "avsc", `{"type":"record","name":"Pair","fields":[{"name":"a","type":"int"},{"name":"b","type":"int"}]}`)
 		s.Sluice("topic create people pairs -p 1" + quickErasure + "3000")
 
 		produce("people", 1, `{"id": 7.0}`, "secret")
