@@ -47,6 +47,7 @@ type ClientInfo struct {
 	postponed postponedBatches
 	sent      sentRanges
 	order     requestOrder
+	blocked   time.Duration // how long the reader has waited in Request.block, which is not request time
 
 	lastLookup chan struct{} // closed when all earlier lookups have responded; the reader alone uses it
 

@@ -72,9 +72,9 @@ func (r *Request) awaitOutcome(o *outcome, until time.Time, late error) error {
 // block suspends the connection's reader until done is closed. Responses to earlier requests go out meanwhile. It returns
 // false if the connection stops first.
 func (r *Request) block(done <-chan struct{}) bool {
-	if m := r.metering; m != nil {
+	if r.metering != nil {
 		began := r.broker.Clock.Steady()
-		defer func() { m.waited += r.broker.Clock.Steady() - began }()
+		defer func() { r.Info().blocked += r.broker.Clock.Steady() - began }()
 	}
 	if r.broker.Scheduler == nil {
 		return r.Await(done)

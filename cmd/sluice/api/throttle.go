@@ -24,9 +24,8 @@ const maxConnectionDelay = time.Second
 // metering is the quota state of a request. A request of a client without quotas has none.
 type metering struct {
 	throttle.Account
-	kind     quota.Kind    // the quota that throttles the response in addition to request time
-	onReader atomic.Bool   // the connection's reader is in the handler and measures its time
-	waited   time.Duration // by the reader in Request.block, which is not request time
+	kind     quota.Kind  // the quota that throttles the response in addition to request time
+	onReader atomic.Bool // the connection's reader is in the handler and measures its time
 
 	// An HTTP caller is delayed before its request is handled, and any other client after the response.
 	delegated bool
@@ -70,10 +69,11 @@ func (b *Broker) handleMetered(r *Request) {
 		}
 	}
 	started := b.Clock.Steady()
+	r.Info().blocked = 0
 	m.onReader.Store(true)
 	b.handle(r)
 	m.onReader.Store(false)
-	r.chargeTime(started + m.waited)
+	r.chargeTime(started + r.Info().blocked)
 }
 
 // chargeTime charges a metered request for the time since started, unless the reader is measuring that time too.
