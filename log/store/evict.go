@@ -116,7 +116,7 @@ func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 		w.LogStart = max(w.LogStart, start)
 		recs[0].Body = w
 	}
-	if err := l.saveProducers(segs[:n]); err != nil {
+	if err := l.saveProducers(); err != nil {
 		return unlessStopped(err)
 	}
 	if err := l.syncBelow(announced.End); err != nil {

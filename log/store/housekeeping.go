@@ -89,30 +89,14 @@ func indexBytes(seg *segment.Segment) int64 {
 // diskBytes estimates the disk space for writing the producer state, and the indexes that must precede it.
 func (sc sidecar) diskBytes() int64 { return logFilesBytes + int64(len(sc.ours)+len(sc.kafka)) }
 
-// saveProducers durably writes the producer state before the segments that could rebuild it are deleted. On a low disk
-// it returns errStop if the state is larger than they are: the deletion would free nothing, and an older state could leave a
-// transaction open whose marker is deleted. Otherwise lack of space is no reason to keep them. The caller holds dirMu.
-func (l *Log) saveProducers(deleted []*segment.Segment) error {
-	sc := l.snapshotNow()
-	growth := sc.diskBytes()
-	for _, seg := range deleted {
-		growth -= seg.Size()
-	}
-	if growth > 0 && l.admit(freesSpace, growth) != nil {
-		return errStop
-	}
-
-	if err := l.syncSidecar(sc); !vfs.IsNoSpace(err) {
+// saveProducers durably writes the producer state before the segments that could rebuild it are deleted. It may use the
+// whole reserve, because an older state could leave a transaction open whose marker is deleted. Lack of space is no reason
+// to keep the segments. The caller holds dirMu.
+func (l *Log) saveProducers() error {
+	if err := l.syncSidecar(l.snapshotNow()); !vfs.IsNoSpace(err) {
 		return err
 	}
 	return nil
-}
-
-// mayRollToDelete reports whether retention may roll a log that has expired as a whole. The files of a tiny log's roll would
-// stay, if saveProducers then postponed the deletion.
-func (l *Log) mayRollToDelete() bool {
-	growth := 2*logFilesBytes - l.Size() // the roll's files, and the producer state
-	return growth <= 0 || l.admit(freesSpace, l.store.janitor.backlog.diskBytes()+growth) == nil
 }
 
 // closeSegment closes a segment. On a low disk it leaves the indexes of an active one to the next start.

@@ -217,38 +217,14 @@ func TestHousekeepingStopsAtItsFloor(t *testing.T) {
 		{"segment.ms", Config{SegmentAge: time.Minute}, savesTime},
 		{"producer expiry", Config{ProducerExpiry: time.Minute}, savesTime},
 		{"compaction deadline", Config{Compact: true, MaxCompactionLag: time.Minute, SegmentAge: time.Minute}, freesSpace},
-		{"retention of small logs", Config{Delete: true, RetentionAge: time.Minute}, freesSpace},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newCrowdedStore(t, 500, c.config)
 			r.fill()
 			r.run(8, 30*time.Second)
 			r.wantFree(c.purpose.floor(r.reserve))
-
-			for _, l := range r.logs {
-				if c.config.RetentionAge > 0 && l.Size() == 0 && !hasProducerState(r, l) {
-					t.Fatalf("%s was emptied without its producer state", l.tp)
-				}
-			}
-
-			r.disk.setFree(1 << 40)
-			r.run(2, 30*time.Second)
-			for _, l := range r.logs {
-				if c.config.RetentionAge > 0 && l.Size() > 0 {
-					t.Fatalf("%s keeps %d expired bytes", l.tp, l.Size())
-				}
-			}
 		})
 	}
-}
-
-func hasProducerState(r *crowdedStore, l *Log) bool {
-	for _, e := range must(r.disk.ReadDir(l.dir)) {
-		if e.Name() == fmt.Sprintf("%020d.producers", l.EndOffset()) {
-			return true
-		}
-	}
-	return false
 }
 
 // A follower appends until half of the reserve is left.

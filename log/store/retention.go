@@ -51,7 +51,7 @@ func (l *Log) expire(nowMs int64) error {
 	if l.list.Pinned() {
 		return nil // a snapshot of it is being shipped
 	}
-	if n > 0 && n == len(l.list.Local()) && l.mayRollToDelete() {
+	if n > 0 && n == len(l.list.Local()) {
 		if err := l.Roll(); err != nil && !vfs.IsNoSpace(err) { // the others go all the same
 			return err
 		}
@@ -162,7 +162,7 @@ func (l *Log) deleteSegments(nowMs int64) error {
 	if recs == nil {
 		return nil
 	}
-	if err := l.saveProducers(segs[:n]); err != nil {
+	if err := l.saveProducers(); err != nil {
 		return unlessStopped(err)
 	}
 	why := gate.BeforeStart(segs[n-1].NextOffset(), l.decidedStart())
