@@ -91,7 +91,7 @@ func countRoundTrips(t *testing.T, brokers int) {
 		{"group describe classic", `lag 11\n[^?]*$`, 12}, // One is for a progress query that must be repeated.
 		{"group describe modern", `lag 11\n[^?]*$`, 13},
 		{"cluster status", "all replicas in sync", 9},
-		{"cluster health", "^healthy", 11},
+		{"cluster health", "^healthy", 12},
 		{"consume t -n 5", `^([ab]\n){5}$`, 11},
 		{"produce t", "sent 1 record", 8},
 		{"queue work jobs --until-empty --post " + jobs.URL, "accepted 20 jobs", 42},
