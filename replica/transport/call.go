@@ -68,7 +68,7 @@ func (t *TCP) Call(ctx context.Context, to kafkaproto.NodeID, method uint16, bod
 	}
 	l := p.links[roleControl]
 	got := make(chan answer, 1)
-	id, err := l.open(&request{done: func(b []byte, err error) { got <- answer{b, err} }}, func(id uint64) []byte {
+	id, err := l.open(ctx, &request{done: func(b []byte, err error) { got <- answer{b, err} }}, func(id uint64) []byte {
 		return idFrame(kindCall, id, binary.BigEndian.AppendUint16(nil, method), body)
 	})
 	if err != nil {

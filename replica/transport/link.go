@@ -34,14 +34,16 @@ func (it *item) cost() int64 {
 type request struct {
 	done   func(body []byte, err error)
 	stream *stream
-	sent   bool // guarded by link.mu
+	slots  slots // nil if it has none
+	sent   bool  // guarded by link.mu
 }
 
 // link is one connection to a peer: its queue, and who dials it and writes to it.
 type link struct {
-	p    *peer
-	role role
-	wake chan struct{}
+	p     *peer
+	role  role
+	wake  chan struct{}
+	slots slots
 
 	mu struct {
 		sync.Mutex
@@ -53,7 +55,7 @@ type link struct {
 }
 
 func newLink(p *peer, r role) *link {
-	l := &link{p: p, role: r, wake: make(chan struct{}, 1)}
+	l := &link{p: p, role: r, wake: make(chan struct{}, 1), slots: newSlots(r)}
 	l.mu.requests = map[uint64]*request{}
 	return l
 }
@@ -117,6 +119,7 @@ func (l *link) settle(failed error) {
 		l.dropItem(&queue[i])
 	}
 	for _, r := range open {
+		r.freeSlot()
 		r.done(nil, fmt.Errorf("%w: %w", ErrUnreachable, failed))
 	}
 }
@@ -133,6 +136,7 @@ func (l *link) lost(why error) {
 	}
 	l.mu.Unlock()
 	for _, r := range open {
+		r.freeSlot()
 		r.done(nil, fmt.Errorf("%w: %w", ErrLost, why))
 	}
 }
@@ -402,7 +406,11 @@ func (l *link) dropMessage(m *Message, why error) {
 }
 
 // open registers a request and queues the frame that frame makes for its id.
-func (l *link) open(r *request, frame func(id uint64) []byte) (id uint64, err error) {
+func (l *link) open(ctx context.Context, r *request, frame func(id uint64) []byte) (id uint64, err error) {
+	if err := l.awaitSlot(ctx, r); err != nil {
+		return 0, err
+	}
+
 	l.mu.Lock()
 	l.mu.nextID++
 	id = l.mu.nextID
@@ -412,6 +420,7 @@ func (l *link) open(r *request, frame func(id uint64) []byte) (id uint64, err er
 	}
 	l.mu.Unlock()
 	if failed != nil {
+		r.freeSlot()
 		return id, fmt.Errorf("node %d: %w: %w", l.p.id, ErrUnreachable, failed)
 	}
 	if !l.enqueue(item{frame: frame(id), request: r}) && l.forget(id) != nil {
@@ -425,6 +434,9 @@ func (l *link) forget(id uint64) *request {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.mu.requests[id]
+	if r != nil {
+		r.freeSlot()
+	}
 	delete(l.mu.requests, id)
 	return r
 }

@@ -62,7 +62,7 @@ func (t *TCP) OpenStream(ctx context.Context, to kafkaproto.NodeID, method uint1
 		}
 		s.end(err)
 	}}
-	id, err := s.l.open(r, func(id uint64) []byte {
+	id, err := s.l.open(ctx, r, func(id uint64) []byte {
 		return idFrame(kindOpen, id, binary.BigEndian.AppendUint16(nil, method), body)
 	})
 	if err != nil {
