@@ -102,7 +102,7 @@ func (r *replicated) commitsNeed(to uint64) bool {
 		switch {
 		case p.ID == to:
 			votes = true
-		case r.e.isDead(p.Node) || r.unfit[p.ID]:
+		case r.e.isDead(p.Node) || r.unfit[p.ID] || !r.hasRoom(p.Node):
 		case r.backlogs[p.ID] == nil || p.ID < to: // Of two followers that lag, the first is exempt.
 			available++
 		}

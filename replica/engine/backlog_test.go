@@ -94,18 +94,25 @@ func returnFollower(t *testing.T, f *fabric, p *Partition, size, missed int, pre
 }
 
 func TestBacklogThatCommitsNeedTakesNoTurns(t *testing.T) {
-	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
-		const size = 200 << 10
-		r := p.rep.Load()
-		var most atomic.Int64
-		returnFollower(t, f, p, size, 100, func() { r.e.BrokerDown(2) }, func(m *transport.Message) {
-			last := m.Raft.Index + uint64(len(m.Raft.Entries))
-			most.Store(max(most.Load(), int64(last-r.progressOf(30).Match)*size))
+	for name, disable := range map[string]func(*Engine){
+		"down": func(e *Engine) { e.BrokerDown(2) },
+		"full": func(e *Engine) { e.BrokerFull(2, true) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+				const size = 200 << 10
+				r := p.rep.Load()
+				var most atomic.Int64
+				returnFollower(t, f, p, size, 100, func() { disable(r.e) }, func(m *transport.Message) {
+					last := m.Raft.Index + uint64(len(m.Raft.Entries))
+					most.Store(max(most.Load(), int64(last-r.progressOf(30).Match)*size))
+				})
+				if most.Load() <= 2*sharedWindow {
+					t.Errorf("only %d bytes were unacknowledged, want the whole backlog", most.Load())
+				}
+			})
 		})
-		if most.Load() <= 2*sharedWindow {
-			t.Errorf("only %d bytes were unacknowledged, want the whole backlog", most.Load())
-		}
-	})
+	}
 }
 
 func TestBacklogHoldsOnlyItsShareOfEntries(t *testing.T) {
