@@ -274,17 +274,23 @@ func TestSessionEqualsAFullRead(t *testing.T) {
 
 // A session needs a pointer for each partition and fetch. A result for each would take 250 bytes.
 func TestIdlePartitionsOfASessionAllocateLittle(t *testing.T) {
-	const partitions, fetches = 300, 200
+	const partitions, fetches = 300, 201
 	r := newRig(t, rigOptions{quiet: true})
-	cost := func(c *tailingConsumer) (bytes, objects int64) {
-		c.deliverOne()
+	// The counters cover the whole process, so the median excludes the fetches during which housekeeping or polling allocated.
+	cost := func(c *tailingConsumer) (int64, int64) {
+		var bytes, objects []int64
 		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
 		for range fetches {
+			runtime.ReadMemStats(&before)
 			c.deliverOne()
+			runtime.ReadMemStats(&after)
+			bytes = append(bytes, int64(after.TotalAlloc-before.TotalAlloc))
+			objects = append(objects, int64(after.Mallocs-before.Mallocs))
 		}
-		runtime.ReadMemStats(&after)
-		return int64(after.TotalAlloc-before.TotalAlloc) / fetches, int64(after.Mallocs-before.Mallocs) / fetches
+
+		slices.Sort(bytes)
+		slices.Sort(objects)
+		return bytes[fetches/2], objects[fetches/2]
 	}
 
 	oneBytes, oneObjects := cost(newTailingConsumer(r, 1, 1))
