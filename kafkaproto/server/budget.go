@@ -159,6 +159,15 @@ func (b *budget) displaces(l *lease, stalled bool) bool {
 	})
 }
 
+// BudgetExhausted reports whether a frame of any connection is waiting for Options.InflightBytes. A handler that keeps
+// its frame while it waits should then give up.
+func (c *Conn) BudgetExhausted() bool {
+	b := &c.srv.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.mu.line) > 0
+}
+
 // inUse is the number of bytes held now.
 func (b *budget) inUse() int64 {
 	b.mu.Lock()

@@ -14,15 +14,21 @@ const (
 	lastRetryPause  = 50 * time.Millisecond
 )
 
+// contendedWait is how long a handler keeps its frame for retries while other frames wait for that memory. It covers the
+// delays of ordinary operation, which take a few round trips.
+const contendedWait = time.Second
+
 // retries paces the attempts of a request that waits out a delay. A client that got the error instead might pause for seconds.
 type retries struct {
 	clock clock.Clock
+	began time.Time
 	until time.Time
 	pause time.Duration // before the next attempt; the first retry has none
 }
 
 func (b *Broker) retriesFor(d time.Duration) *retries {
-	return &retries{clock: b.Clock, until: b.Clock.Now().Add(d)}
+	now := b.Clock.Now()
+	return &retries{clock: b.Clock, began: now, until: now.Add(d)}
 }
 
 // schedule calls again after a pause. It returns false instead if the time is over, or if the connection is stopping.
@@ -39,6 +45,10 @@ func (t *retries) schedule(r *Request, again func()) bool {
 
 // wait is schedule for a handler on the connection's reader. It returns true after the pause.
 func (t *retries) wait(r *Request) bool {
+	if t.clock.Now().Sub(t.began) >= contendedWait && r.Conn.BudgetExhausted() {
+		return false
+	}
+
 	paused := make(chan struct{})
 	return t.schedule(r, func() { close(paused) }) && r.block(paused)
 }
