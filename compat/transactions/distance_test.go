@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -105,7 +106,36 @@ func TestTransactionRoundTrips(t *testing.T) {
 		}
 
 		d.commitOffsets()
+		d.commitRecordsAndOffsets(leader)
 	})
+}
+
+// commitRecordsAndOffsets runs the exactly-once loop of a group member, which writes to the topic that it reads.
+func (d distant) commitRecordsAndOffsets(leader int32) {
+	ctx := d.t.Context()
+	_, id := d.producerAwayFrom(leader, "loop")
+	session, err := kgo.NewGroupTransactSession(append(d.ClientOpts, kgo.SeedBrokers(d.Seeds()...), kgo.Dialer(process.DialContext),
+		kgo.TransactionalID(id), kgo.ConsumerGroup("loop"), kgo.ConsumeTopics("t"))...)
+	d.Must(err)
+	defer session.Close()
+
+	for i := range 4 {
+		d.Must(session.PollRecords(ctx, 1).Err())
+		step := func() {
+			d.Must(session.Begin())
+			d.Must(session.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr())
+			committed, err := session.End(ctx, kgo.TryCommit)
+			d.Must(err)
+			if !committed {
+				d.t.Fatal("the transaction was aborted")
+			}
+		}
+		if i == 0 {
+			step() // It also obtains the producer id.
+			continue
+		}
+		d.within("records and offsets", 8.5, 20*time.Millisecond, step)
+	}
 }
 
 // commitOffsets runs transactions that have only offsets, so that each commit meets the previous marker. It asks the
