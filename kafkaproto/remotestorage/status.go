@@ -75,6 +75,8 @@ type Verified struct {
 	Deleted []string `json:"deleted,omitempty"`
 	// Untiered are upper bounds for the partitions of topics that are no longer tiered. Their leaders know the exact numbers.
 	Untiered []LateObjects `json:"untiered,omitempty"`
+	// Topic is the name that a backup gives the id of PlanPruneTopic, if one is found.
+	Topic string `json:"topic,omitempty"`
 }
 
 // LateObjects counts the objects that a restore has left out of a partition.

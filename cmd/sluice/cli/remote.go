@@ -261,6 +261,9 @@ func (e *env) remotePruneTopics(ctx context.Context, c *client, topicIDs []strin
 			e.say("topic id %s has no objects", id)
 			continue
 		}
+		if plan.Topic != "" {
+			e.say("topic id %s belonged to topic %q", id, plan.Topic)
+		}
 		present = append(present, id)
 		what = append(what, fmt.Sprintf("%s (%s) of topic id %s", count(plan.Objects, "object"), bytesText(plan.Bytes), id))
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
@@ -125,6 +127,7 @@ func (s *Service) pruneTopic(ctx context.Context, req *remotestorage.Request) (v
 	}
 
 	var doomed []string
+	var uploaded time.Time
 	err = s.Uploader.Store().List(ctx, topicsPrefix+id.String()+"/", func(item bucket.Item) error {
 		if len(doomed) == pruneBatch {
 			return errBatchFull
@@ -134,6 +137,7 @@ func (s *Service) pruneTopic(ctx context.Context, req *remotestorage.Request) (v
 		}
 		v.Objects++
 		v.Bytes += item.Size
+		uploaded = item.Modified
 		return nil
 	})
 	if err != nil && !errors.Is(err, errBatchFull) {
@@ -147,6 +151,10 @@ func (s *Service) pruneTopic(ctx context.Context, req *remotestorage.Request) (v
 		return v, err
 	}
 
+	if req.Action == remotestorage.PlanPruneTopic && v.Objects > 0 {
+		v.Topic = s.formerName(ctx, id, uploaded)
+	}
+
 	for _, key := range doomed {
 		if s.Controller.Image().Restoring() {
 			return v, errRestoring
@@ -156,6 +164,19 @@ func (s *Service) pruneTopic(ctx context.Context, req *remotestorage.Request) (v
 		}
 	}
 	return v, nil
+}
+
+// formerName returns the topic that had an id at the time of an upload, or "" if that is not known.
+func (s *Service) formerName(ctx context.Context, id kafkaproto.TopicID, uploaded time.Time) string {
+	var held memory.Reservation
+	defer held.Release()
+
+	names := backup.Names{Store: s.Uploader.Store(), Image: s.Controller.Image(), Need: func(bytes int) (err error) {
+		held.Release()
+		held, err = memory.Reads.ReserveWithin(ctx, bytes, time.Second) // A name is not worth a longer wait.
+		return err
+	}}
+	return names.Of(ctx, id, uploaded)
 }
 
 var errRestoring = kafkaproto.Faultf(kerr.PolicyViolation, "a restore is running, and may need these objects")
