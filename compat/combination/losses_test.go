@@ -85,6 +85,7 @@ func newLossWorld(t *testing.T, seed uint64) *lossWorld {
 		brokers = 3
 	}
 	w.Site = w.newSite(t, brokers, w.objectStorage)
+	w.spread(seed, w.Brokers[stream(seed, "distance").IntN(brokers)])
 	w.Start()
 	w.Healthy()
 	delays := w.rng.IntN(2) == 0

@@ -143,7 +143,36 @@ func startCell(t *testing.T, seed uint64, where placement, o outage, ofBucket ..
 	c.Site = site.StartWithRegistry(t, 3, c.brokerSettings...)
 	c.Healthy()
 	c.victim = pick(c.lossWorld, c.Brokers...)
+
+	far := c.victim
+	if c.turn("distance", 0, 2) == 0 {
+		far = c.Brokers[c.otherID(1)-1]
+	}
+	c.spread(layoutTurn(seed, where, o.name), far)
 	return c
+}
+
+// layoutTurn advances with the seed, the placement and the fault, so four seeds give each cell every layout.
+func layoutTurn(seed uint64, where placement, fault string) uint64 {
+	row := max(0, slices.IndexFunc(outages, func(o outage) bool { return o.name == fault })) // The oracle has no fault.
+	return seed + uint64(row+slices.Index(placements, where))
+}
+
+// TestEachPlacementMeetsEachLayout checks the draw of single seeds.
+func TestEachPlacementMeetsEachLayout(t *testing.T) {
+	type pair struct {
+		where  placement
+		layout bubble.Layout
+	}
+	for seed := range uint64(len(bubble.Layouts)) {
+		met := map[pair]bool{}
+		for where, o := range cells() {
+			met[pair{where, bubble.LayoutOf(layoutTurn(seed, where, o.name))}] = true
+		}
+		if len(met) != len(placements)*len(bubble.Layouts) {
+			t.Errorf("seed %d has only %v", seed, met)
+		}
+	}
 }
 
 // newCell creates the subjects on three brokers, and starts a fourth to which the operator can move replicas.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -70,6 +71,7 @@ func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
 	}
 	w.Timeout = site.Patience
 	member := admitMember(w.Site)
+	w.spread(seed, w.Brokers[stream(seed, "distance").IntN(brokers)])
 	w.Start()
 	w.Healthy()
 	grantMember(w.Site, member)
@@ -92,6 +94,13 @@ func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
 	}
 	w.Healthy()
 	return w
+}
+
+// spread puts the brokers into the nth layout. Its distances also apply to the brokers that start later, and to a standby.
+func (w *world) spread(n uint64, far *cluster.Broker) {
+	layout := bubble.LayoutOf(n)
+	w.log("layout: %s; if one broker is distant, it is broker %d", layout.Name, slices.Index(w.Brokers, far)+1)
+	layout.Apply(far)
 }
 
 // do logs and runs a command that must succeed.
