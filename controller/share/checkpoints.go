@@ -22,6 +22,7 @@ type checkpoints struct {
 	stateEpoch      int64
 	started, stored int64 // sequence numbers
 	lingerUntil     int64
+	slow            bool          // the last one took longer than lingerMs
 	waits           []durableWait // ascending
 }
 
@@ -65,6 +66,7 @@ func (p *partition) advanceWrites(now coord.Now) int64 {
 		checkpoint := p.window.Checkpoint()
 		p.write(state.Head{StateEpoch: c.stateEpoch, Sequence: c.started}, checkpoint, func() {
 			c.stored = c.started
+			c.slow = p.s.now().Steady-now.Steady > lingerMs
 			p.window.Stored(checkpoint)
 		})
 	}

@@ -87,7 +87,8 @@ func (p *partition) advanceLetters(now coord.Now) int64 {
 	}
 	p.letters.busy = true
 	n := min(w.Dead-w.Parked, lettersPerRound)
-	p.whenDurable(false, func(err error) {
+	// A slow checkpoint lingers, because a worker's next acknowledgement would otherwise wait for it and then for its own.
+	p.whenDurable(p.writes.slow, func(err error) {
 		p.whileOpen(func() { p.startRound(n, err) })
 	})
 	return window.Never
