@@ -66,8 +66,12 @@ var outages = []outage{
 }
 
 const (
-	// horizon is the age at which a subject's first setting removes a record. A fault lasts longer.
+	// horizon is the age at which a subject's first setting removes a record, if all brokers are near. A fault lasts longer.
 	horizon = 12 * time.Second
+	// localRetention is how long near brokers keep an uploaded record.
+	localRetention = 5 * time.Second
+	// backlogTrips is the number of round trips from the last plain write of the backlog to the fault. Most are transactions.
+	backlogTrips = 60
 	// keptFor is the delay of the queues that keep finished jobs.
 	keptFor = 20 * time.Second
 	// staleSettings is how long a broker that has lost the controller may apply the settings that it knows.
@@ -112,6 +116,8 @@ type cell struct {
 	spare  spare           // nil if the subjects are alone, and after the cluster is lost
 	desk   *desk
 
+	roundTrip time.Duration // the longest between two brokers
+
 	readers         []reader // one for each subject
 	advice          []advice
 	delays          map[string]time.Duration // of acked retention, by queue
@@ -149,8 +155,17 @@ func startCell(t *testing.T, seed uint64, where placement, o outage, ofBucket ..
 		far = c.Brokers[c.otherID(1)-1]
 	}
 	c.spread(layoutTurn(seed, where, o.name), far)
+	c.roundTrip = roundTripOf(seed, where, o)
 	return c
 }
+
+func roundTripOf(seed uint64, where placement, o outage) time.Duration {
+	return bubble.LayoutOf(layoutTurn(seed, where, o.name)).Longest()
+}
+
+// pastBacklog extends a retention limit by the time that distance adds to writeBacklog. Otherwise the backlog would
+// expire before the fault, which could then lose nothing.
+func pastBacklog(limit, roundTrip time.Duration) time.Duration { return limit + backlogTrips*roundTrip }
 
 // layoutTurn advances with the seed, the placement and the fault, so four seeds give each cell every layout.
 func layoutTurn(seed uint64, where placement, fault string) uint64 {
@@ -177,7 +192,8 @@ func TestEachPlacementMeetsEachLayout(t *testing.T) {
 
 // newCell creates the subjects on three brokers, and starts a fourth to which the operator can move replicas.
 func newCell(t *testing.T, seed uint64, where placement, o outage) *cell {
-	c := startCell(t, seed, where, o, "sluice.remote.storage.enable.default=true", "log.local.retention.ms=5000")
+	local := pastBacklog(localRetention, roundTripOf(seed, where, o))
+	c := startCell(t, seed, where, o, "sluice.remote.storage.enable.default=true", fmt.Sprint("log.local.retention.ms=", local.Milliseconds()))
 	c.createSubjects()
 	c.Brokers = append(c.Brokers, cluster.Start(t, cluster.Options{
 		ReadyWithin: site.Patience, Registry: true, Args: []string{"--seeds", c.Brokers[0].Peer()},
@@ -191,6 +207,14 @@ func newCell(t *testing.T, seed uint64, where placement, o outage) *cell {
 		c.spare = &backup{}
 	}
 	return c
+}
+
+// trips returns the time of n round trips between brokers. A copy that has taken over has only one broker.
+func (c *cell) trips(n int) time.Duration {
+	if len(c.Brokers) == 1 {
+		return 0
+	}
+	return time.Duration(n) * c.roundTrip
 }
 
 func (c *cell) victimID() int32 { return int32(slices.Index(c.Brokers, c.victim) + 1) }
@@ -212,7 +236,7 @@ func (c *cell) play() {
 	c.serve(everything)
 	c.setAll(func(k keeper) settings { return k.less }) // No worker runs meanwhile, so no job may lose its letter.
 	c.awaitCopy()
-	expiry := c.writeBacklog().Add(horizon)
+	expiry := c.writeBacklog().Add(pastBacklog(horizon, c.roundTrip))
 
 	c.log("fault: %s, with broker %d as the victim", c.outage.name, c.victimID())
 	end := c.outage.strike(c)

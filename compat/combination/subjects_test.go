@@ -25,10 +25,12 @@ type keeper struct {
 	less, more settings
 }
 
+// horizonMs stands for the horizon at the cell's distance.
+const horizonMs = "HORIZON"
+
 var (
-	horizonMs = fmt.Sprint(horizon.Milliseconds())
-	longer    = keeper{false, settings{"retention.ms": horizonMs}, settings{"retention.ms": "-1"}}
-	lagged    = settings{"min.compaction.lag.ms": horizonMs}
+	longer = keeper{false, settings{"retention.ms": horizonMs}, settings{"retention.ms": "-1"}}
+	lagged = settings{"min.compaction.lag.ms": horizonMs}
 
 	queueKeepers = []keeper{
 		longer,
@@ -199,7 +201,7 @@ func (c *cell) setAll(half func(keeper) settings) {
 			continue
 		}
 		k := pairSubjects[i].keepers[c.turn("setting", i, len(pairSubjects[i].keepers))]
-		line := "topic alter " + s.name + " --yes" + half(k).words("-c ")
+		line := "topic alter " + s.name + " --yes" + c.withHorizon(half(k)).words("-c ")
 		if k.ofGroup {
 			line = "config set group " + s.name + strings.ReplaceAll(half(k).words(""), "NAME", s.name)
 		}
@@ -207,7 +209,7 @@ func (c *cell) setAll(half func(keeper) settings) {
 	}
 	began := time.Now()
 	for i, r := range c.operateAll(lines...) {
-		values := half(keepers[i])
+		values := c.withHorizon(half(keepers[i]))
 		if r.rejected() && values["cleanup.policy"] != unset && c.where == inBucket {
 			continue
 		}
@@ -216,6 +218,16 @@ func (c *cell) setAll(half func(keeper) settings) {
 			c.adopt(changed[i], began, r.ended)
 		}
 	}
+}
+
+func (c *cell) withHorizon(values settings) settings {
+	values = maps.Clone(values)
+	for key, value := range values {
+		if value == horizonMs {
+			values[key] = fmt.Sprint(pastBacklog(horizon, c.roundTrip).Milliseconds())
+		}
+	}
+	return values
 }
 
 func (c *cell) keepMore() { c.setAll(func(k keeper) settings { return k.more }) }

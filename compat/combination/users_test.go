@@ -210,10 +210,19 @@ func (c *cell) serve(s shift) {
 	}
 }
 
+const (
+	// deliveryTrips is the most round trips that a worker waits for its next job. A checkpoint takes one to the share
+	// coordinator and one to commit. Under key order the acknowledgement and the next lock each need a checkpoint.
+	deliveryTrips = 4
+	// longestShift is about the most deliveries that a worker makes in one run.
+	longestShift = 60
+)
+
 // runWorkers runs sluice queue work on some queues in parallel, and returns the deliveries.
 func (c *cell) runWorkers(s shift, queues ...*subject) []receipt {
 	// Until the settings are confirmed, a queue may hold a job and its key. During a fault, health would wait for the victim.
-	wait, mayWait := patience, !c.inFault && c.unconfirmed()
+	wait := patience + c.trips(longestShift*deliveryTrips)
+	mayWait := !c.inFault && c.unconfirmed()
 	if mayWait {
 		wait = 5 * time.Second
 	}

@@ -163,13 +163,24 @@ func (c *cell) restartWorker(q *subject) {
 	c.requireRun(jobs, got, "none of three workers has run it")
 }
 
-// meetBadJobs requires that a run of jobs that fail, or are rejected, delays the later ones by seconds.
+// meetBadJobs requires that a run of jobs that fail, or are rejected, delays the later ones by seconds. The round trips of
+// a delivery do not count, because a good job needs them too. A faster delivery does not make up for a pause.
 func (c *cell) meetBadJobs(q *subject) {
 	const limit = 10 * time.Second
 	c.addJobs(q, pick(c.lossWorld, failingKey, rejectedKey), 20, time.Time{})
-	good, began := c.addJobs(q, "good", 3, time.Time{}), time.Now()
+	good, last := c.addJobs(q, "good", 3, time.Time{}), time.Now()
 	got := c.runWorkers(shift{"/", hasAccepted(good)}, q)
-	c.requireRun(good, slices.DeleteFunc(got, func(r receipt) bool { return r.time.Sub(began) > limit }), fmt.Sprint("bad jobs have delayed it for over ", limit))
+
+	var inTime []receipt
+	var delay time.Duration
+	for _, r := range got {
+		delay += max(0, r.time.Sub(last)-c.trips(deliveryTrips))
+		last = r.time
+		if delay <= limit {
+			inTime = append(inTime, r)
+		}
+	}
+	c.requireRun(good, inTime, fmt.Sprint("bad jobs have delayed it for over ", limit))
 	c.runWorkers(shift{path: "/repaired"}, q)
 }
 

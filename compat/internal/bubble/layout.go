@@ -25,6 +25,9 @@ var Layouts = []Layout{
 // LayoutOf returns the layouts in turn, for a seed or the position of a test in its table.
 func LayoutOf(n uint64) Layout { return Layouts[n%uint64(len(Layouts))] }
 
+// Longest returns the longest round trip between two brokers, or 0 if all are near.
+func (l Layout) Longest() time.Duration { return max(l.between, l.toOne) }
+
 // Apply replaces the round trips of all links. If the layout has one distant broker, that is far. On real time it does nothing.
 func (l Layout) Apply(far *cluster.Broker) {
 	if current == nil {
