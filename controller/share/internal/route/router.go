@@ -22,6 +22,8 @@ const (
 	// firstRetry and lastRetry bound the pause after a response, so they need not cover a round trip.
 	firstRetry = 10 * time.Millisecond
 	lastRetry  = 250 * time.Millisecond
+	// retryGrowth lengthens each pause by a quarter. With doubling, a request could wait twice as long as an election takes.
+	retryGrowth = 4
 )
 
 // ErrClosed is the result of the requests that Close interrupts.
@@ -168,7 +170,7 @@ func Unavailable(err error) bool {
 
 func (r *Router) complete(d *delivery, resp state.Response) {
 	if Unavailable(resp.Err) && r.o.Tasks.Clock.Steady() < d.deadline {
-		d.backoff = min(max(2*d.backoff, firstRetry), lastRetry)
+		d.backoff = min(max(d.backoff+d.backoff/retryGrowth, firstRetry), lastRetry)
 		r.o.Tasks.After(d.backoff, func() { r.attempt(d) })
 		return
 	}
