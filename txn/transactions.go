@@ -80,6 +80,10 @@ func Open(o Options) *Transactions {
 			}
 			return 0
 		},
+		Leading: func(partition int32) bool {
+			p := o.Engine.Get(coordinator.StateTopic, partition)
+			return p != nil && p.Offline() == nil && p.Leadership().Leading
+		},
 		Open:        coord.SkipUnreadable(o.Config.SkipUnreadable, coordinator.StateTopic, t.shard),
 		EnsureTopic: o.EnsureTopic, DrawID: o.IDs.Draw, Mark: t.mark, Workers: o.Workers,
 	})
@@ -87,6 +91,7 @@ func Open(o Options) *Transactions {
 	to := relay.Options{Coordinator: t.Service, Find: t.find, Coordinators: t.coordinators}
 	if o.Peers != nil {
 		find.Call, to.Call = o.Peers.Call, o.Peers.Call
+		to.Clock = o.Clock
 	}
 	t.Enlister, t.Relay = enlist.New(find), relay.New(to)
 	if o.Peers == nil {

@@ -202,9 +202,7 @@ func (s *Service) Describe(id string, reply func(*Description, error)) {
 // List gives the transactional ids of the shards that this broker looks after, those that match. The error is
 // COORDINATOR_LOAD_IN_PROGRESS while some are being loaded.
 func (s *Service) List(match func(*Description) bool, reply func([]Description, error)) {
-	s.mu.Lock()
-	shards := slices.Sorted(maps.Keys(s.mu.led))
-	s.mu.Unlock()
+	shards := s.listedShards()
 	if len(shards) == 0 {
 		reply(nil, nil)
 		return
@@ -229,6 +227,24 @@ func (s *Service) List(match func(*Description) bool, reply func([]Description, 
 			}
 		})
 	}
+}
+
+// listedShards includes the shards whose new leader is not ready yet. Other brokers and clients already turn to that
+// leader, and would take a missing transaction as ended.
+func (s *Service) listedShards() []int32 {
+	s.mu.Lock()
+	shards := slices.Collect(maps.Keys(s.mu.led))
+	s.mu.Unlock()
+
+	if s.o.Leading != nil {
+		for p := range s.o.Partitions() {
+			if s.o.Leading(p) {
+				shards = append(shards, p)
+			}
+		}
+	}
+	slices.Sort(shards)
+	return slices.Compact(shards)
 }
 
 // Prepared sums up the prepared transactions of the shards that are loaded here. What it shows may not be

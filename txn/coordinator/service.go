@@ -26,6 +26,8 @@ type Options struct {
 	Config Config
 	// Partitions is how many partitions StateTopic has; 0: it is not there.
 	Partitions func() int32
+	// Leading, if set, reports whether this broker leads a partition of StateTopic, even before Lead is called.
+	Leading func(partition int32) bool
 	// Open finds the log of a partition of StateTopic.
 	Open func(partition int32) (coord.Log, error)
 	// EnsureTopic creates StateTopic; see coord.HomeOptions.

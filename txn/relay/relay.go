@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
@@ -28,6 +29,8 @@ type Options struct {
 	// Coordinators are the other brokers that coordinate transactional ids. The error carries a Kafka code, and means that some are missing.
 	Coordinators func() ([]kafkaproto.NodeID, error)
 	Call         func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
+	// Clock times the wait for a coordinator that is being elected. If it is nil, requests do not wait.
+	Clock clock.Clock
 }
 
 // Relay asks coordinators. All methods may be called by any goroutine; errors carry Kafka codes.
@@ -69,7 +72,12 @@ type answer struct {
 // List gives all transactional ids of the cluster, or those that are prepared, sorted by id.
 // With an error, it returns those of the coordinators that responded.
 func (r *Relay) List(ctx context.Context, prepared bool) ([]coordinator.Description, error) {
-	others, err := r.o.Coordinators()
+	var others []kafkaproto.NodeID
+	err := r.duringElection(ctx, func() (err error) {
+		others, err = r.o.Coordinators()
+		return err
+	})
+
 	q := question{Verb: list, Prepared: prepared}
 	answers, errs := make([]answer, len(others)+1), make([]error, len(others)+1)
 	var wg sync.WaitGroup
@@ -111,7 +119,15 @@ func (r *Relay) Complete(ctx context.Context, id string, token coord.Producer, c
 }
 
 // ask puts a question about one transactional id to its coordinator.
-func (r *Relay) ask(ctx context.Context, q question) (answer, error) {
+func (r *Relay) ask(ctx context.Context, q question) (a answer, _ error) {
+	err := r.duringElection(ctx, func() (err error) {
+		a, err = r.askOnce(ctx, q)
+		return err
+	})
+	return a, err
+}
+
+func (r *Relay) askOnce(ctx context.Context, q question) (answer, error) {
 	n, here, err := r.o.Find(q.ID)
 	switch {
 	case err != nil:
