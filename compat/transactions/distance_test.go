@@ -206,3 +206,35 @@ func TestCreateThenWriteRoundTrips(t *testing.T) {
 		d.within("create beside a hung broker", 2, 10*time.Millisecond, func() { create("late") })
 	})
 }
+
+func TestClientMarkerRoundTrips(t *testing.T) {
+	atDistances(t, func(d distant) {
+		const partitions = 32
+		ctx := d.t.Context()
+		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
+		markers := kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: "t"}
+		for p := range int32(partitions) {
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment,
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{1, 2, 3}})
+			markers.Partitions = append(markers.Partitions, p)
+		}
+		client := d.Connect()
+		_, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 60_000}).RequestWith(ctx, client)
+		d.Must(err)
+		d.Healthy()
+
+		req := kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{
+			{ProducerID: 7, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{markers}},
+		}}
+		// The broker writes 16 partitions at once.
+		d.within("markers", 3, 20*time.Millisecond, func() {
+			resp, err := req.RequestWith(ctx, client.Broker(1))
+			d.Must(err)
+			for i, p := range resp.Markers[0].Topics[0].Partitions {
+				if p.Partition != int32(i) || p.ErrorCode != 0 {
+					d.t.Errorf("result %d is %+v", i, p)
+				}
+			}
+		})
+	})
+}

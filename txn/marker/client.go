@@ -17,6 +17,10 @@ import (
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
+// clientWriters is how many partitions of a client's request are written at once. Each takes three round trips and has
+// a call open to every coordinator, so more writers would crowd out the other calls between brokers.
+const clientWriters = 16
+
 // Judge asks the coordinators about a client's marker.
 type Judge func(context.Context, coordinator.ClientMarker) (coordinator.MarkerVerdict, error)
 
@@ -27,20 +31,38 @@ func (w *Writer) WriteForClient(ctx context.Context, req *kmsg.WriteTxnMarkersRe
 	for _, m := range req.Markers {
 		rm := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
 		for _, t := range m.Topics {
-			rt := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic}
-			for _, n := range t.Partitions {
-				err := w.writeForClient(ctx, kafkaproto.TopicPartition{Topic: t.Topic, Partition: n}, markerOf(&m), judge)
-				if err != nil && errors.Is(err, ctx.Err()) {
-					err = kerr.RequestTimedOut
-				}
-				rt.Partitions = append(rt.Partitions,
-					kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: n, ErrorCode: kafkaproto.Code(err)})
-			}
-			rm.Topics = append(rm.Topics, rt)
+			partitions := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(t.Partitions))
+			rm.Topics = append(rm.Topics, kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic, Partitions: partitions})
 		}
 		resp.Markers = append(resp.Markers, rm)
 	}
+
+	task.Parallel(ctx, clientWriters, func(writer int) {
+		for i := range req.Markers {
+			w.writeShare(ctx, writer, &req.Markers[i], &resp.Markers[i], judge)
+		}
+	})
 	return resp
+}
+
+// writeShare writes a marker to the partitions of one writer. Each partition has one writer, so its markers keep their order.
+func (w *Writer) writeShare(
+	ctx context.Context, writer int, m *kmsg.WriteTxnMarkersRequestMarker, result *kmsg.WriteTxnMarkersResponseMarker, judge Judge,
+) {
+	for i, t := range m.Topics {
+		first := uint32(coord.PartitionOf(t.Topic, clientWriters))
+		for j, n := range t.Partitions {
+			if int((first+uint32(n))%clientWriters) != writer {
+				continue
+			}
+
+			err := w.writeForClient(ctx, kafkaproto.TopicPartition{Topic: t.Topic, Partition: n}, markerOf(m), judge)
+			if err != nil && errors.Is(err, ctx.Err()) {
+				err = kerr.RequestTimedOut
+			}
+			result.Topics[i].Partitions[j] = kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: n, ErrorCode: kafkaproto.Code(err)}
+		}
+	}
 }
 
 // writeForClient writes one marker.

@@ -48,7 +48,7 @@ type letter struct {
 	partitions int // in marker, at most peer.MaxPartitions
 }
 
-// post has a queue for each lane (K2).
+// post has a queue for each lane (K2). A call carries the whole queue, so distance delays a marker by at most one call.
 type post struct {
 	w     *Writer
 	peers *peer.Caller
