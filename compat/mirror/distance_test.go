@@ -3,6 +3,7 @@
 package mirror
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -98,6 +99,36 @@ func TestDistantMirrorFindsLogStartsTogether(t *testing.T) {
 		s.awaitCopy(primary, "trimmed")
 		if took := time.Since(began); took > 30*sourceDistance {
 			t.Errorf("50 partitions took %s to begin", took)
+		}
+	})
+}
+
+func TestDistantMirrorChecksGapsTogether(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const partitions = 40
+		primary, s := startSite(t, 1, "log.cleaner.backoff.ms=100"), startSite(t, 1)
+		primary.Sluice(fmt.Sprintf("topic create t -p %d -c cleanup.policy=compact -c segment.ms=100 -c min.cleanable.dirty.ratio=0.01", partitions))
+		writeAll := func(n int) {
+			for p := range int32(partitions) {
+				primary.write(primary.kafka, "t", p, n)
+			}
+		}
+		writeAll(1)
+		s.Sluice("mirror create m --from " + primary.Bootstrap)
+		s.awaitCopy(primary, "t")
+		s.Sluice("mirror pause m")
+
+		writeAll(20)
+		time.Sleep(time.Second)
+		writeAll(1)
+		primary.Poll("compaction", func() bool { return len(primary.read("t", kgo.ReadUncommitted())) <= 11*partitions })
+
+		bubble.SetDistances(bubble.Distances{Brokers: sourceDistance})
+		s.Sluice("mirror resume m")
+		began := time.Now()
+		s.awaitCopy(primary, "t")
+		if took := time.Since(began); took > partitions/2*sourceDistance {
+			t.Errorf("%d partitions with gaps took %s", partitions, took)
 		}
 	})
 }

@@ -201,12 +201,18 @@ func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
 
 	// One lookup serves all partitions. Those of a new mirror are often all out of range.
 	var doubted []kafkaproto.TopicPartition
+	var undescribed []string
 	for _, t := range tasks {
 		if parts[t] != nil && isOutOfRange(t, parts[t]) {
 			doubted = append(doubted, t.p.TP())
 		}
+		if parts[t] != nil && len(parts[t].RecordBatches) > 0 && t.described == nil {
+			undescribed = append(undescribed, t.p.TP().Topic)
+		}
 	}
+	slices.Sort(undescribed)
 	boundsOf := c.r.source.bounds(ctx, doubted)
+	described := c.r.source.compactions(ctx, slices.Compact(undescribed))
 
 	unsettled := make(map[*engine.Partition]kafkaproto.Offset)
 	for _, t := range tasks {
@@ -214,7 +220,7 @@ func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
 		if part == nil { // a throttled response has no partitions
 			continue
 		}
-		err := c.take(ctx, t, part, boundsOf)
+		err := c.take(t, part, boundsOf, described)
 		if len(part.RecordBatches) > 0 {
 			t.turn = turn{round: plan.round, bytes: len(part.RecordBatches)}
 		}
@@ -264,7 +270,7 @@ func awaitCommit(ctx context.Context, p *engine.Partition, end kafkaproto.Offset
 }
 
 // take appends one partition's part of a response.
-func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopicPartition, boundsOf boundsLookup) error {
+func (c *copier) take(t *task, part *kmsg.FetchResponseTopicPartition, boundsOf boundsLookup, described compactionLookup) error {
 	source := bounds{kafkaproto.Offset(part.LogStartOffset), kafkaproto.Offset(part.HighWatermark)}
 	switch err := kerr.ErrorForCode(part.ErrorCode); {
 	case isOutOfRange(t, part):
@@ -294,7 +300,7 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 		return err
 	}
 	if !fresh && slices.ContainsFunc(batches, hasGap) {
-		if err := c.checkHorizon(ctx, t); err != nil {
+		if err := c.checkHorizon(t, described); err != nil {
 			return err
 		}
 	}

@@ -90,22 +90,42 @@ func compactionOf(p *engine.Partition) compaction {
 	return compaction{c.Compact, c.DeleteRetention.Milliseconds()}
 }
 
-// compaction reads a topic's settings. A retention that the source does not report counts as 0.
-func (s source) compaction(ctx context.Context, topic string) (*compaction, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
-	resp, err := req.RequestWith(ctx, s)
-	if err != nil {
-		return nil, explain(err)
+// compactionLookup returns the settings of a source topic.
+type compactionLookup func(topic string) (*compaction, error)
+
+// compactions returns a lookup for the topics of one Fetch response. Its first use reads the settings of all of them in
+// one round trip, so they are never older than the records.
+func (s source) compactions(ctx context.Context, topics []string) compactionLookup {
+	var resp *kmsg.DescribeConfigsResponse
+	var err error
+	return func(topic string) (*compaction, error) {
+		if resp == nil && err == nil {
+			req := kmsg.NewPtrDescribeConfigsRequest()
+			for _, name := range topics {
+				req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{"cleanup.policy", "delete.retention.ms"},
+				})
+			}
+			resp, err = req.RequestWith(ctx, s)
+		}
+		if err != nil {
+			return nil, explain(err)
+		}
+		return compactionIn(resp, topic)
 	}
-	if len(resp.Resources) != 1 {
+}
+
+// compactionIn returns a topic's settings. A retention that the source does not report counts as 0.
+func compactionIn(resp *kmsg.DescribeConfigsResponse, topic string) (*compaction, error) {
+	i := slices.IndexFunc(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) bool { return r.ResourceName == topic })
+	if i < 0 {
 		return nil, explain(errors.New("the response omits the topic's settings"))
 	}
-	if err := kerr.ErrorForCode(resp.Resources[0].ErrorCode); err != nil {
+	if err := kerr.ErrorForCode(resp.Resources[i].ErrorCode); err != nil {
 		return nil, explain(err)
 	}
 	var found compaction
-	for _, c := range resp.Resources[0].Configs {
+	for _, c := range resp.Resources[i].Configs {
 		switch {
 		case c.Value == nil:
 		case c.Name == "cleanup.policy":
@@ -118,10 +138,10 @@ func (s source) compaction(ctx context.Context, topic string) (*compaction, erro
 }
 
 // checkHorizon fails if a gap that was just fetched may have held a tombstone or marker that the copy needs.
-func (c *copier) checkHorizon(ctx context.Context, t *task) (err error) {
+func (c *copier) checkHorizon(t *task, described compactionLookup) (err error) {
 	nowMs, local, tp := clock.Stamp(c.r.o.Clock), compactionOf(t.p), t.p.TP()
 	if t.described == nil { // the local settings may be stale after an interruption
-		if t.described, err = c.r.source.compaction(ctx, tp.Topic); err != nil {
+		if t.described, err = described(tp.Topic); err != nil {
 			return err
 		}
 		local.retentionMs = min(local.retentionMs, t.described.retentionMs)
