@@ -102,3 +102,41 @@ func TestDistantFollowerIsShownAndCaughtUpUnderLoad(t *testing.T) {
 		}
 	})
 }
+
+// Transfers take turns at the pace of the nearest broker, so these need more than the time allowed between near brokers.
+func TestDistantBrokerWinsManyElections(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const partitions = 400
+		s := emptySite(t, 3, "sluice.balancer.enable=false", "auto.leader.rebalance.enable=false")
+		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
+		for p := range int32(partitions) {
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment,
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{3, 1, 2}})
+		}
+		client := s.Connect(kgo.SeedBrokers(s.Brokers[0].Address()))
+		create := kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 60_000}
+		_, err := create.RequestWith(t.Context(), client)
+		s.Must(err)
+		s.Healthy()
+
+		s.Brokers[2].Kill()
+		time.Sleep(5 * time.Second)
+		s.Brokers[2].Restart()
+		s.Healthy()
+		placeFar(s.Brokers[2])
+
+		resp, err := kmsg.NewPtrElectLeadersRequest().RequestWith(t.Context(), client)
+		s.Must(err)
+		elected := 0
+		for _, topic := range resp.Topics {
+			for _, p := range topic.Partitions {
+				if topic.Topic == "t" && p.ErrorCode == 0 {
+					elected++
+				}
+			}
+		}
+		if elected != partitions {
+			t.Errorf("%d of %d elections succeeded", elected, partitions)
+		}
+	})
+}

@@ -26,7 +26,14 @@ const (
 	electMost = 1000
 	// electWithin bounds a call: raft gives up a handover within a second.
 	electWithin = 5 * time.Second
+	// transfersPerRoundTrip is the engine's slowest pace: 16 transfers at a time, of three round trips each.
+	transfersPerRoundTrip = 5
 )
+
+// TransferDelay returns the most that distance adds to n leadership transfers.
+func (m *Member) TransferDelay(n int) time.Duration {
+	return time.Duration(n) * m.engine.LongestRoundTrip() / transfersPerRoundTrip
+}
 
 // Elect has the leader of partitions hand them to other brokers, and waits for that; what the errors mean
 // is said by engine.Elect. REQUEST_TIMED_OUT also when the leader does not answer.
@@ -41,7 +48,7 @@ func (m *Member) Elect(leader kafkaproto.NodeID, all []engine.Election) []error 
 func (m *Member) elect(leader kafkaproto.NodeID, part []engine.Election) []error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	t := m.o.Clock.AfterFunc(electWithin, cancel)
+	t := m.o.Clock.AfterFunc(electWithin+m.TransferDelay(len(part)), cancel)
 	defer t.Stop()
 	if leader == m.o.Self {
 		return m.engine.Elect(ctx, part)

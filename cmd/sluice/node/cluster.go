@@ -227,7 +227,9 @@ const (
 	announceWithin = 2 * time.Second
 	// handOverWithin is how long a stopping broker waits for others to lead what it led.
 	handOverWithin = 5 * time.Second
-	lookAgain      = 20 * time.Millisecond
+	// handOverDelay is the most that distance adds to that. The later steps of a shutdown need the rest of its time.
+	handOverDelay = 7 * time.Second
+	lookAgain     = 20 * time.Millisecond
 )
 
 // until looks again and again until done, ctx or the bound ends it.
@@ -273,7 +275,8 @@ func (n *Node) handOver(ctx context.Context) {
 		}
 	})
 	voting := n.votersChange(told)
-	until(ctx, handOverWithin, func() bool { return n.engine.HandOver() == 0 })
+	delay := min(n.cluster.member.Load().TransferDelay(n.engine.HandOver()), handOverDelay)
+	until(ctx, handOverWithin+delay, func() bool { return n.engine.HandOver() == 0 })
 	if voting {
 		n.awaitVoters(ctx)
 	}
