@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/selector"
@@ -119,12 +120,14 @@ func (d *Decoder) cached(ref lookup, failed *failures) (*compiled, error) {
 }
 
 func (d *Decoder) load(ctx context.Context, ref lookup) (c *compiled, key digest, err error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	// The references of a schema are loaded in sequence.
+	limit := lookupTimeout + (format.MaxReferences * roundtrip.Of(ctx)).Truncate(time.Second)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	definition, err := d.source.load(ctx, ref)
 	if err != nil {
 		if ctx.Err() != nil { // A registry in this process reports the deadline as an error of its own.
-			err = fmt.Errorf("the schema registry did not respond within %v: %w", lookupTimeout, ctx.Err())
+			err = fmt.Errorf("the schema registry did not respond within %v: %w", limit, ctx.Err())
 		}
 		return nil, key, err
 	}
