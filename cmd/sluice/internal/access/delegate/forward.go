@@ -24,6 +24,7 @@ import (
 const Method uint16 = 0x550
 
 // laneWidth bounds the concurrent streams of a lane. The two lanes leave half of a peer's streams for snapshots.
+// Further requests queue, so distance delays them and fails none before its own timeout.
 const laneWidth = 16
 
 // lane separates Fetch requests, which may wait for records, from other requests to a broker.

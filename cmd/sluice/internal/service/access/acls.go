@@ -132,7 +132,8 @@ func DeleteACLs(ctx context.Context, c *service.Client, bindings []acl.Binding) 
 }
 
 // Explain returns the decision of a broker's authorizer. An empty principal or host means the client's own. Without
-// memberOf, the client has the groups of its login, and another principal has none.
+// memberOf, the client has the groups of its login, and another principal has none. It takes one round trip, and a
+// resource has few operations to explain.
 func Explain(ctx context.Context, c *service.Client, principal, host string, op acl.Operation, r acl.Resource,
 	memberOf ...string,
 ) (x authz.Explanation, err error) {

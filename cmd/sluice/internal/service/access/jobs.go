@@ -103,6 +103,7 @@ func setUp(j authz.Job) (r settings.Resource, key, value string, level feature.L
 }
 
 // TakeOver makes the client the author of a job, by setting it up again with the same value. A mirror has no dry run.
+// Callers give each job its own timeout, so distance only slows a list of them.
 func TakeOver(ctx context.Context, c *service.Client, j authz.Job, dryRun bool) error {
 	if j.Kind == authz.Mirror && dryRun {
 		return nil

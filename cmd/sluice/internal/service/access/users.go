@@ -98,7 +98,8 @@ func alterUser(ctx context.Context, c *service.Client, req kmsg.AlterUserSCRAMCr
 	})
 }
 
-// DeleteUser deletes the credentials that Users returned.
+// DeleteUser deletes the credentials that Users returned. A request may name a user only once, so each of the at most
+// two credentials takes a round trip.
 func DeleteUser(ctx context.Context, c *service.Client, user User) error {
 	for _, credential := range user.Credentials {
 		mechanism, _ := authn.ScramMechanism(credential.Mechanism)

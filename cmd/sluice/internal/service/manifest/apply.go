@@ -121,6 +121,7 @@ func unlessCreated(create step) step {
 }
 
 // runInParallel runs the repeatable steps of a distant cluster. It starts no further resource after a failure.
+// Other steps take their round trips in turn, because they must not run twice or after a failure.
 func (p *Plan) runInParallel(ctx context.Context, batch []remaining) {
 	var ready []*remaining
 	for i, r := range batch {

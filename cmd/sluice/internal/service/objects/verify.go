@@ -39,7 +39,8 @@ type BadObject struct {
 }
 
 // Verify has the leaders download and check every object of the named topics, or of the whole cluster. Patience bounds
-// the retries of each request. An error means that the verification is incomplete.
+// the retries of each request. An error means that the verification is incomplete. The requests go in sequence, because
+// their downloads outweigh a round trip.
 func Verify(ctx context.Context, c *service.Client, topics []string, patience time.Duration) (Verification, error) {
 	v := Verification{Bad: []BadObject{}, UnknownTopics: []string{}, Late: []Late{}}
 	report, err := v.begin(ctx, c, topics, patience)
@@ -165,7 +166,7 @@ func PruneTopic(ctx context.Context, c *service.Client, id string, patience time
 	}
 }
 
-// Prune deletes the late objects of a partition.
+// Prune deletes the late objects of a partition. Patience applies to each request, so distance only slows a list of them.
 func Prune(ctx context.Context, c *service.Client, l Late, patience time.Duration) error {
 	req := remotestorage.Request{Action: remotestorage.Prune, Topics: []string{l.Topic}, Partition: l.Partition}
 	_, err := verifyStep(ctx, c, &req, new(int32(-1)), patience)

@@ -196,6 +196,7 @@ func (p *CopyPlan) Apply(ctx context.Context) error {
 	return nil
 }
 
+// importVersions takes a round trip for each version, because a version must follow its references and predecessors.
 func (p *CopyPlan) importVersions(ctx context.Context) error {
 	for _, subject := range p.Subjects {
 		if err := p.to.setMode(ctx, subject, importMode); err != nil {
