@@ -17,6 +17,9 @@ import (
 const (
 	// localTime is allowed for the requests of a client, which take 2 ms each. It is less than the shortest round trip.
 	localTime = 28 * time.Millisecond
+	// firstElection is allowed for each topic that an operation creates. If the preferred leader asks for votes before the
+	// followers have opened the partition, it asks again after two ticks, 200 ms. A request that waits for it looks every 50 ms.
+	firstElection = 250 * time.Millisecond
 	// quiescentAfter is long enough for an idle Raft group to become quiescent.
 	quiescentAfter = 10 * time.Second
 )
@@ -59,6 +62,12 @@ func newMeter(t *testing.T, roundTrip time.Duration) *meter {
 // within fails the test if an operation fails, or takes more than a number of round trips.
 func (m *meter) within(roundTrips float64, what string, operation func() error) {
 	m.T.Helper()
+	m.withinAnd(roundTrips, 0, what, operation)
+}
+
+// withinAnd is within for an operation that can also meet fixed pauses.
+func (m *meter) withinAnd(roundTrips float64, pauses time.Duration, what string, operation func() error) {
+	m.T.Helper()
 	began := time.Now()
 	if err := operation(); err != nil {
 		m.T.Fatalf("%s: %v", what, err)
@@ -66,8 +75,8 @@ func (m *meter) within(roundTrips float64, what string, operation func() error) 
 
 	took := time.Since(began)
 	report := fmt.Sprintf("%s: %v, or %.1f round trips", what, took, float64(took)/float64(m.roundTrip))
-	if took > time.Duration(roundTrips*float64(m.roundTrip))+localTime {
-		m.T.Errorf("%s; want at most %v", report, roundTrips)
+	if took > time.Duration(roundTrips*float64(m.roundTrip))+pauses+localTime {
+		m.T.Errorf("%s; want at most %v and %v", report, roundTrips, pauses+localTime)
 	} else {
 		m.T.Log(report)
 	}

@@ -54,7 +54,7 @@ func (m *meter) queue(group, topic, letters string, isFirst bool) {
 	}
 
 	if isFirst {
-		m.within(24, "the cluster's first share group and its first job", func() error { return take(group) })
+		m.withinAnd(19, 2*firstElection, "the cluster's first share group and its first job", func() error { return take(group) })
 	} else {
 		m.within(11, group+": join and first job", func() error { return take(group) })
 	}

@@ -66,7 +66,7 @@ func (m *meter) groups() {
 	for _, topic := range topics {
 		m.producer(topic, []byte("first"))
 	}
-	m.within(14, "the cluster's first group and its first record", func() error {
+	m.withinAnd(10, firstElection, "the cluster's first group and its first record", func() error {
 		return m.arrives(m.Connect(kgo.ConsumerGroup("first"), kgo.ConsumeTopics(topics[0])), "first")
 	})
 
