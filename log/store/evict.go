@@ -68,7 +68,11 @@ func (l *Log) evict(nowMs int64) error {
 	if n == 0 || l.list.Pinned() {
 		return err
 	}
-	if n == len(l.list.Local()) {
+	segs := l.list.Local()
+	if !l.affordsDeletion(segs[:min(n, len(segs))]) { // before the roll, whose files would stay
+		return err
+	}
+	if n == len(segs) {
 		if err := l.Roll(); err != nil && !vfs.IsNoSpace(err) {
 			return err
 		}

@@ -8,9 +8,12 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
+// blockBytes is the least that a file takes on the usual file systems, unless it is empty.
+const blockBytes = 4 << 10
+
 // logFilesBytes is what the small files of one log take when they are new: five indexes, two files of producer state and
-// the epochs, at a block of 4 KiB each. With thousands of logs that exceeds the reserve.
-const logFilesBytes = 8 * 4 << 10
+// the epochs, at a block each. With thousands of logs that exceeds the reserve.
+const logFilesBytes = 8 * blockBytes
 
 // worthCompactingBytes is the size from which compacting a segment can free far more than the files of its roll take.
 const worthCompactingBytes = 32 * logFilesBytes
@@ -24,7 +27,8 @@ type housekeeping uint8
 const (
 	// savesTime writes what a start or a lookup can also compute from the segments. It leaves the whole reserve.
 	savesTime housekeeping = iota
-	// keepsLimit holds the heap, the length of a recovery or a compaction deadline. It leaves the half that followers use.
+	// keepsLimit holds the heap, the length of a recovery, or a deadline of compaction or retention. It leaves the half that
+	// followers use.
 	keepsLimit
 	// freesSpace precedes a deletion. It leaves a quarter, like dead letters, so that internal logs can still grow.
 	freesSpace
@@ -89,9 +93,9 @@ func indexBytes(seg *segment.Segment) int64 {
 // diskBytes estimates the disk space for writing the producer state, and the indexes that must precede it.
 func (sc sidecar) diskBytes() int64 { return logFilesBytes + int64(len(sc.ours)+len(sc.kafka)) }
 
-// saveProducers durably writes the producer state before the segments that could rebuild it are deleted. It may use the
-// whole reserve, because an older state could leave a transaction open whose marker is deleted. Lack of space is no reason
-// to keep the segments. The caller holds dirMu.
+// saveProducers durably writes the producer state before the segments that could rebuild it are deleted. It has no
+// floor, because an older state could leave a transaction open whose marker is deleted: affordsDeletion protects the reserve.
+// Lack of space is no reason to keep the segments. The caller holds dirMu.
 func (l *Log) saveProducers() error {
 	if err := l.syncSidecar(l.snapshotNow()); !vfs.IsNoSpace(err) {
 		return err

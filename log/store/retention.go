@@ -51,13 +51,14 @@ func (l *Log) expire(nowMs int64) error {
 	if l.list.Pinned() {
 		return nil // a snapshot of it is being shipped
 	}
-	if n > 0 && n == len(l.list.Local()) {
+	segs := l.list.Local()
+	if n == 0 || !l.affordsDeletion(segs[:min(n, len(segs))]) { // before the roll, whose files would stay
+		return nil
+	}
+	if n == len(segs) {
 		if err := l.Roll(); err != nil && !vfs.IsNoSpace(err) { // the others go all the same
 			return err
 		}
-	}
-	if n == 0 {
-		return nil
 	}
 	// A mark that points into a segment that goes would be worthless: sync, and write a new one.
 	if err := l.Flush(); err != nil {

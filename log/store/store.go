@@ -129,6 +129,7 @@ type Store struct {
 	stalls    *stalls
 	space     space
 	ballast   ballast
+	overdraft overdraft
 	format    atomic.Int32 // the durable feature level of the directory
 	aside     aside
 	outage    bool
