@@ -141,6 +141,9 @@ func (r *Retention) roll(p *engine.Partition) lastRoll {
 	if !last.due(now, p.LogStart(), end, p.Size()) {
 		return last
 	}
+	if p.Size() < tinyBytes && r.env.Engine.Full() {
+		return last
+	}
 	if err := p.Roll(); err != nil {
 		r.log.Warn("failed to roll a segment; its deleted records stay on disk until the next roll",
 			"partition", p.TP().String(), "error", err)

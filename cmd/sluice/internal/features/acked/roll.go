@@ -13,6 +13,10 @@ const (
 	rollBytes = 16 << 20
 )
 
+// tinyBytes is the size below which a partition is not rolled on a full disk. The files of the roll and of the deletion
+// would take more blocks than its records do.
+const tinyBytes = 32 << 10
+
 // lastRoll records when this package last rolled a replica's segment.
 type lastRoll struct {
 	at  time.Duration // by the monotonic clock
