@@ -162,7 +162,7 @@ func (e *env) reportNeverFound(check *erasure.Check, o *topicErase) error {
 			return usagef("key %q was not found, and begins or ends with white space; remove that, or pass the exact key with --key-format hex", name)
 		}
 	}
-	if err := check.Keys.CheckNeverFound(); err != nil {
+	if err := e.timed(check.Keys.CheckNeverFound); err != nil {
 		return err
 	}
 	if len(missing) > 0 {

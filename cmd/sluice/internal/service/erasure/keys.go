@@ -2,6 +2,7 @@ package erasure
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/keyforms"
@@ -74,12 +75,12 @@ func (k *Keys) checkTypes() error {
 }
 
 // CheckNeverFound fails if a key that was never found matches no schema, or may be a string that has lost its quotes.
-func (k *Keys) CheckNeverFound() error {
+func (k *Keys) CheckNeverFound(ctx context.Context) error {
 	if k.mapper == nil {
 		return nil
 	}
 	for _, i := range k.NeverFound() {
-		if err := cmp.Or(k.mapper.CheckQuotes(k.named[i]), k.mapper.CheckAccepted(k.named[i])); err != nil {
+		if err := cmp.Or(k.mapper.CheckQuotes(k.named[i]), k.mapper.CheckAccepted(ctx, k.named[i])); err != nil {
 			return err
 		}
 	}

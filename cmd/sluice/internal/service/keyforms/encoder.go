@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,6 +60,13 @@ func (e *encoder) bodies(text []byte) (bodies [][]byte, unique bool) {
 		return append(bodies, text), true
 	}
 	return bodies, err != nil || avroIsUnique(e.schema.Avro(), make(map[*format.AvroNode]bool))
+}
+
+// mayAccept reports whether a text is valid under a JSON Schema, or the validation cannot decide that.
+func (e *encoder) mayAccept(text []byte) bool {
+	_, err := e.schema.Encode(text, "")
+	failure, ok := errors.AsType[*format.FieldError](err)
+	return err == nil || (ok && failure.Undecided)
 }
 
 // withoutDefaults removes the fields that an Avro record lacks, if they have the defaults of another version. A reader

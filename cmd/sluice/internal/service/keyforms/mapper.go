@@ -235,17 +235,15 @@ func (m *Mapper) CheckQuotes(text []byte) error {
 
 // CheckAccepted fails if all keys have schemas, and none accepts a text. Forms cannot tell that of a JSON Schema, because
 // a producer may have stored a key without validating it.
-func (m *Mapper) CheckAccepted(text []byte) error {
+func (m *Mapper) CheckAccepted(ctx context.Context, text []byte) error {
 	accepts := func(e *encoder) bool {
 		if e.schema.Type() != format.JSON {
 			bodies, _ := e.bodiesAmong(text, m.encoders)
 			return len(bodies) > 0
 		}
-		_, err := e.schema.Encode(text, "")
-		failure, ok := errors.AsType[*format.FieldError](err)
-		return err == nil || (ok && failure.Undecided)
+		return e.mayAccept(text)
 	}
-	if m.OnlySchemas() && !slices.ContainsFunc(m.encoders, accepts) {
+	if m.OnlySchemas() && !slices.ContainsFunc(m.encoders, accepts) && !m.acceptedByOtherType(ctx, text) {
 		return m.reject(text, ErrNoMatch)
 	}
 	return nil

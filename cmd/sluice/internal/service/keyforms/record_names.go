@@ -1,0 +1,46 @@
+package keyforms
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+)
+
+// acceptedByOtherType reports whether the stored keys are registered under their record names, and the JSON Schema of
+// another such name accepts a text. Once the last key of a type is erased, nothing in the topic leads to its subject.
+// A schema that cannot be read accepts nothing.
+func (m *Mapper) acceptedByOtherType(ctx context.Context, text []byte) bool {
+	registry, err := m.Registry()
+	if err != nil {
+		return false
+	}
+	subjects, err := registry.Subjects(ctx, true)
+	if err != nil || slices.Contains(subjects, schemas.Key.Subject(m.Topic)) {
+		return false
+	}
+
+	for _, prefix := range []string{m.Topic + "-", ""} { // TopicRecordNameStrategy, and RecordNameStrategy
+		isRegistered := func(e *encoder) bool { return slices.Contains(subjects, prefix+e.schema.RecordName()) }
+		if !slices.ContainsFunc(m.encoders, isRegistered) {
+			continue
+		}
+		return slices.ContainsFunc(subjects, func(subject string) bool {
+			name, ok := strings.CutPrefix(subject, prefix)
+			ofTopic := strings.HasSuffix(subject, "-key") || strings.HasSuffix(subject, "-value")
+			return ok && !ofTopic && typeAccepts(ctx, registry, subject, name, text)
+		})
+	}
+	return false
+}
+
+// typeAccepts reports whether a version of a subject is a JSON Schema that has a record name and accepts a text.
+func typeAccepts(ctx context.Context, registry *schemas.Registry, subject, name string, text []byte) bool {
+	versions, err := registry.Versions(ctx, subject, true)
+	return err == nil && slices.ContainsFunc(versions, func(v schemas.Version) bool {
+		e, err := newEncoder(ctx, registry, v)
+		return err == nil && e.schema.Type() == format.JSON && e.schema.RecordName() == name && e.mayAccept(text)
+	})
+}
