@@ -55,7 +55,11 @@ func (r *settingsRig) Write(line []byte) (int, error) {
 }
 
 func newSettingsRig(t *testing.T, c *settingCheck) *settingsRig {
-	r := &settingsRig{t: t, net: newMemoryNet(t), disk: vfs.Memory()}
+	return newSettingsRigOn(t, c, vfs.Memory())
+}
+
+func newSettingsRigOn(t *testing.T, c *settingCheck, disk vfs.FS) *settingsRig {
+	r := &settingsRig{t: t, net: newMemoryNet(t), disk: disk}
 	for i := range max(c.brokers, 1) {
 		r.open(kafkaproto.NodeID(i+1), c)
 	}
