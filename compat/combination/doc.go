@@ -72,6 +72,9 @@
 // backup. Some jobs finish before the first backup. A sample of the prefixes and the mixed copies is restored and audited, and the
 // users continue there, with and without leader epochs.
 //
+// Each seed and each cell has one of bubble.Layouts, and four seeds give a cell all of them. A limit that covers many calls
+// between brokers needs cell.trips.
+//
 // To add a fault, append a row to outages. To add a user, add a row to users; each cell needs as many subjects.
 // To show that the table depends on a rule of the product, turn it off in compat/sim/mutants and name the cell that must fail.
 //
