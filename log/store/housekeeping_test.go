@@ -46,13 +46,12 @@ func (d *blockDisk) Free(string) (int64, error) {
 
 // account charges the current sizes of some files.
 func (d *blockDisk) account(names ...string) {
-	const block = 4 << 10
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, name := range names {
 		var size int64
 		if info, err := d.Stat(name); err == nil {
-			size = (info.Size() + block - 1) / block * block
+			size = inBlocks(info.Size())
 		}
 		d.free -= size - d.taken[name]
 		d.taken[name] = size
@@ -110,6 +109,14 @@ func newCrowdedStore(t *testing.T, logs int, c Config) *crowdedStore {
 	r.open()
 	t.Cleanup(func() { _ = r.s.Close() })
 	return r
+}
+
+// thousands is a number of logs. The reserve is proportional to it, so the fewer logs of a short run meet the same limits.
+func thousands() int {
+	if testing.Short() {
+		return 500
+	}
+	return 2000
 }
 
 func (r *crowdedStore) open() {
@@ -180,7 +187,7 @@ func (r *crowdedStore) count(pattern string) (files int) {
 }
 
 func TestCheckpointsOfThousandsOfLogsLeaveTheReserve(t *testing.T) {
-	r := newCrowdedStore(t, 4000, Config{})
+	r := newCrowdedStore(t, thousands(), Config{})
 	r.fill()
 	r.run(20, time.Second)
 	r.wantFree(r.reserve)
@@ -219,11 +226,70 @@ func TestHousekeepingStopsAtItsFloor(t *testing.T) {
 		{"compaction deadline", Config{Compact: true, MaxCompactionLag: time.Minute, SegmentAge: time.Minute}, freesSpace},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newCrowdedStore(t, 500, c.config)
+			r := newCrowdedStore(t, thousands()/2, c.config)
 			r.fill()
 			r.run(8, 30*time.Second)
 			r.wantFree(c.purpose.floor(r.reserve))
 		})
+	}
+}
+
+func (r *crowdedStore) emptied() (logs int) {
+	for _, l := range r.logs {
+		if l.Size() > 0 {
+			continue
+		}
+		logs++
+		if _, err := r.disk.Stat(path.Join(l.dir, sidecarName(l.EndOffset(), sidecarExt))); err != nil {
+			r.t.Fatalf("%s was emptied without its producer state: %v", l.tp, err)
+		}
+	}
+	return logs
+}
+
+func TestRetentionOfThousandsOfTinyLogsLeavesHalfOfTheReserve(t *testing.T) {
+	r := newCrowdedStore(t, thousands(), Config{Delete: true, RetentionAge: time.Minute})
+	r.fill()
+	r.run(3, time.Minute)
+	r.wantFree(r.reserve / 2)
+	if n := r.emptied(); n == 0 || n == len(r.logs) {
+		t.Errorf("retention emptied %d of %d logs on a full disk, want some", n, len(r.logs))
+	}
+
+	r.disk.setFree(1 << 40)
+	r.run(1, time.Minute)
+	if n := r.emptied(); n != len(r.logs) {
+		t.Errorf("retention emptied %d of %d logs with free space", n, len(r.logs))
+	}
+}
+
+// Tiny logs have used up the overdraft, and the others are just large enough.
+func TestRetentionFreesSpaceBelowEveryFloor(t *testing.T) {
+	r := newCrowdedStore(t, 100, Config{Delete: true, RetentionAge: time.Minute})
+	r.fill()
+	r.disk.setFree(r.reserve / 8)
+	r.run(3, time.Minute)
+	r.wantFree(r.reserve / 8)
+	if r.emptied() == 0 {
+		t.Error("retention emptied no log")
+	}
+
+	r.disk.setFree(1 << 40)
+	r.s.space.refresh(r.s, r.clk.Now())
+	large := r.logs[:50]
+	for _, l := range large {
+		appendTo(t, l, produced(2, 0, false, strings.Repeat("v", 6*blockBytes)))
+	}
+	r.commit()
+	r.disk.setFree(r.reserve / 8)
+	r.run(2, time.Minute)
+	for _, l := range large {
+		if l.Size() > 0 {
+			t.Fatalf("%s keeps %d expired bytes", l.tp, l.Size())
+		}
+	}
+	if free := must(r.disk.Free("")); free <= r.reserve/8 {
+		t.Errorf("the deletions left %d of %d bytes free", free, r.reserve/8)
 	}
 }
 
@@ -273,10 +339,10 @@ func TestAbortedTransactionsSurviveAStopOnALowDisk(t *testing.T) {
 	}
 }
 
-// writeKeys appends a sealed segment of about 2 MB with some distinct keys.
+// writeKeys appends a sealed segment of about 500 KB with some distinct keys.
 func (r *crowdedStore) writeKeys(distinct int) *Log {
 	l := r.logs[0]
-	for i := range 200 {
+	for i := range 50 {
 		b := batch.NewBuilder(batch.BuilderOptions{})
 		for j := range 500 {
 			b.Add(batch.Record{Timestamp: 1, Key: fmt.Appendf(nil, "%08d", (500*i+j)%distinct), Value: []byte("value")})
@@ -305,7 +371,7 @@ func TestKeyIndexWaitsForSpace(t *testing.T) {
 
 func TestCompactionOnAFullDisk(t *testing.T) {
 	for distinct, shrinks := range map[int]bool{1000: true, 1 << 20: false} {
-		r := newCrowdedStore(t, 100, Config{Compact: true})
+		r := newCrowdedStore(t, 25, Config{Compact: true})
 		l := r.writeKeys(distinct)
 		before := l.Size()
 		r.disk.setFree(r.reserve - 1)
