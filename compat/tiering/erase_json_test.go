@@ -2,12 +2,14 @@ package tiering
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 func TestErasureComparesJSONKeysByValue(t *testing.T) {
@@ -56,6 +58,83 @@ func TestErasureComparesOnlyJSONKeysWithAHeaderByValue(t *testing.T) {
 		produce("pairs", 2, "2\n", "stays")
 		s.Expect(0, `(?s)wrote 1 tombstone.*no value`, `topic erase pairs {"a":5,"b":25}`+eraseAndWait)
 		s.Expect(0, "stays", "consume pairs -e")
+	})
+}
+
+const eraseMueller = `topic erase people {"name":"müller"}`
+
+// startWithSpellings starts a tiered topic with two spellings of a key, which is neither's text.
+func startWithSpellings(t *testing.T, topicOptions string) *rig {
+	dir := t.TempDir()
+	settings := []string{"sluice.remote.url=file://" + dir, "sluice.remote.delete.delay.ms=20000", "log.cleaner.backoff.ms=500", "sluice.wal.max.bytes=0"}
+	r := &rig{site.StartWithRegistry(t, 3, slices.Concat(fast, settings)...), dir}
+	register(r.Site, "people-key", "json", `{"type":"object"}`)
+	r.Sluice("topic create people" + topicOptions)
+	for _, spelling := range []string{`{"name":"m\u00fcller"}`, `{ "name": "müller" }`} {
+		r.Sluice(`produce people --compression=none -f %k{hex}:%v\n`, fmt.Sprintf("0000000001%x:secret", spelling))
+	}
+	return r
+}
+
+func (r *rig) awaitOnlyInBucket(text string) {
+	r.T.Helper()
+	r.Poll("the values to be only in the bucket", func() bool {
+		files := r.filesWith(text)
+		return len(files) > 0 && !slices.ContainsFunc(files, func(file string) bool { return !strings.HasPrefix(file, r.dir) })
+	})
+}
+
+func TestErasureFindsEvictedSpellings(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startWithSpellings(t, " -p 1 -c remote.storage.enable=true -c local.retention.ms=1000")
+		r.Sluice("produce people -k plain", site.Numbers(0, 25)...) // They hide the schema from a sample.
+		r.awaitOnlyInBucket("secret")
+
+		r.Expect(1, " 0 +bucket ", eraseMueller+" --check")
+		r.Expect(0, "no value", `topic erase people {"name":"muller"} --check`)
+	})
+}
+
+// Compaction has removed the values from the disks, and a new command knows none of their spellings.
+func TestErasureAwaitsSpellingsThatOnlyTheBackupHas(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startWithSpellings(t, tieredErasure)
+		r.Sluice("produce people -K| --key-schema latest", `{"name":"ada"}|stays`)
+		r.awaitUploadedTo("people", 3)
+		r.Expect(0, "wrote 2 tombstones", eraseMueller+" --yes")
+		r.awaitOnlyInBucket("secret")
+
+		r.Expect(1, " 0 +bucket ", eraseMueller+" --check")
+		r.Expect(0, "(?s)needs no tombstone.*no value", eraseMueller+eraseAndWait)
+		if left := r.filesWith("secret"); len(left) > 0 {
+			t.Errorf("the check passed, but values are in %v", left)
+		}
+		r.Expect(0, "stays", "consume people -e")
+	})
+}
+
+func TestErasureOfTheLastKeyOfATypeCanBeRepeated(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startForKeys(t, 1)
+		register(s, "Anything-value", "json", `{"title":"Anything-value"}`)
+		id := 1
+		for _, c := range []struct{ topic, prefix string }{{"byRecord", ""}, {"byTopic", "byTopic-"}} {
+			s.Sluice("topic create " + c.topic + " -p 1" + quickErasure + "3000 -c delete.retention.ms=1000")
+			for _, field := range []string{"customer", "order"} {
+				title := c.topic + "." + field
+				register(s, c.prefix+title, "json", fmt.Sprintf(`{"title":%q,"type":"object","required":[%q]}`, title, field))
+				id++
+				s.Sluice(fmt.Sprintf("produce %s -K| --key-schema id:%d", c.topic, id), fmt.Sprintf(`{%q:7}|value`, field))
+			}
+
+			erase := "topic erase " + c.topic
+			s.Expect(0, `(?s)wrote 1 tombstone.*no value`, erase+` {"customer":7}`+eraseAndWait)
+			s.Sluice("produce "+c.topic+" -K| --key-schema id:"+fmt.Sprint(id), slices.Repeat([]string{`{"order":8}|value`}, 25)...)
+			s.Poll("the tombstone to expire", func() bool { return !strings.Contains(s.Sluice("consume "+c.topic+` -e -f %k\n`), "customer") })
+			s.Expect(0, "(?s)found no record.*no value", erase+` {"customer":7}`+eraseAndWait)
+			s.Expect(0, "no value", erase+` {"customer":7} --check`)
+			s.Expect(2, "matches no schema", erase+" 7 --check")
+		}
 	})
 }
 
