@@ -161,6 +161,6 @@ func distanceConditions() string {
 		return strings.Join(strings.Fields(string(text)), " ")
 	}
 	return fmt.Sprintf("Three brokers with three replicas, at the round trip that each case names; clients are near all of them. "+
-		"Kafka's socket buffers are automatic. TCP: %s, tcp_wmem %s, tcp_rmem %s.",
+		"Kafka's socket buffers are automatic, and a write waits 5 s for the previous transaction. TCP: %s, tcp_wmem %s, tcp_rmem %s.",
 		setting("tcp_congestion_control"), setting("tcp_wmem"), setting("tcp_rmem"))
 }

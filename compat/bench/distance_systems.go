@@ -65,6 +65,7 @@ func newDistantSluice(path, dir string, data []string, with string) (*system, er
 
 // distantKafka is the server.properties of a broker. Its arguments are the id, the voters, the directory and four ports.
 // Kafka's default socket buffers of 64 and 100 KiB would limit a connection to that much for each round trip.
+// By default it also rejects a write after 100 ms if the previous transaction is still ending, and franz-go then pauses for 5 s.
 const distantKafka = `process.roles=broker,controller
 node.id=%[1]d
 controller.quorum.voters=%[2]s
@@ -77,6 +78,7 @@ inter.broker.listener.name=PEERS
 socket.send.buffer.bytes=-1
 socket.receive.buffer.bytes=-1
 replica.socket.receive.buffer.bytes=-1
+add.partitions.to.txn.retry.backoff.max.ms=5000
 log.segment.delete.delay.ms=200
 log.initial.task.delay.ms=1000
 `

@@ -284,6 +284,9 @@ func (c benchCase) runOnce(b *system, m mode, profiled bool, s settings) (loadRe
 		during = c.profiler(b, m, s)
 	}
 	r, err := c.measure(b, m, during)
+	if err == nil && c.load.Spell > 0 && r.Records == 0 { // Its latencies would be shown as zero.
+		return r, fmt.Errorf("%s on %s: no record in %s; lengthen -spell or -warm", c.name, b.name, c.load.Spell)
+	}
 	if err == nil {
 		progress("%s, %s %s: %.0f/s, %.2f CPU-s/GB, p50 %.2f p99 %.2f p99.9 %.2f ms", c.name, b.name, m.name,
 			r.rate(), r.cpuPerGB(), r.P50, r.P99, r.P999)
