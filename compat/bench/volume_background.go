@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,6 +27,10 @@ type backgroundRow struct {
 	config              map[string]string
 	// keyed fills the topic with records of which a tenth is superseded.
 	keyed bool
+	// missed leaves the topic empty, because prepare fills it while the last broker is down.
+	missed bool
+	// prepare, if set, runs after the measurement without the work.
+	prepare func(*backgroundRun) error
 	// work starts the background work and waits for its end.
 	work func(*backgroundRun) error
 }
@@ -34,7 +40,9 @@ var backgroundRows = []backgroundRow{
 		config: map[string]string{"segment.bytes": "315000000"}},
 	{name: "retention", brokers: 1, partitions: 1, megabytes: 2200, work: (*backgroundRun).expire},
 	{name: "a topic's deletion", brokers: 1, partitions: 300, megabytes: 1000, work: (*backgroundRun).deleteTopic},
-	{name: "a rebuild", brokers: 3, partitions: 12, megabytes: 1000, work: (*backgroundRun).rebuild},
+	{name: "a rebuild", brokers: 3, partitions: 12, megabytes: 1000, prepare: (*backgroundRun).restartEmpty, work: (*backgroundRun).catchUp},
+	{name: "a returning follower's backlog", brokers: 3, partitions: 12, megabytes: 380, missed: true,
+		prepare: (*backgroundRun).restartBehind, work: (*backgroundRun).catchUp},
 }
 
 func (r backgroundRow) key() string {
@@ -71,6 +79,8 @@ type backgroundRun struct {
 	topic  string
 	stored int64 // bytes of the topic on each broker, before the work
 	rows   *figureRows
+	// waiting is the producer's topic for the next measurement, if that exists already.
+	waiting string
 }
 
 // afterWork is how long the producer continues, because a file system frees blocks after the deletion has returned.
@@ -86,8 +96,8 @@ func (r *backgroundRun) measure() error {
 	if err != nil {
 		return err
 	}
-	if r.brokers > 1 {
-		if err := r.restartEmpty(); err != nil {
+	if r.prepare != nil {
+		if err := r.prepare(r); err != nil {
 			return err
 		}
 	}
@@ -114,6 +124,9 @@ func (r *backgroundRun) fill() (err error) {
 	}
 	if r.topic, err = r.b.createTopic(r.partitions, r.config); err != nil {
 		return err
+	}
+	if r.missed {
+		return nil
 	}
 	o := r.stage.volume.load(r.b, volumeRow{partitions: r.partitions, kib: 256}, r.topic)
 	o.Bytes = int64(r.megabytes) * 1e6
@@ -188,29 +201,78 @@ func (r *backgroundRun) restartEmpty() (err error) {
 	return r.b.startLast()
 }
 
-func (r *backgroundRun) rebuild() error { return r.b.awaitRebuild(r.topic, r.stored) }
+// restartBehind stops the last broker, fills the topic, and starts the broker again. It creates the producer's topic first,
+// because the catch-up could be over before a new topic has taken its first writes.
+func (r *backgroundRun) restartBehind() error {
+	client, topic, err := r.newWaitingProducer()
+	if err != nil {
+		return err
+	}
+	client.Close()
+	r.waiting = topic
+	if err := r.b.sluice("cluster", "wait", "--healthy"); err != nil {
+		return err
+	}
+
+	r.stored = int64(r.megabytes) * 1e6
+	backlog := loadOptions{Kind: "fill", Size: 1000, Records: r.stored / 1000, Linger: 5 * time.Millisecond, Topic: r.topic}
+	backlog.Address = r.b.brokers[0].address
+	last := r.b.brokers[r.brokers-1]
+	last.signal(syscall.SIGTERM)
+	last.reap()
+	err = r.stage.volumes.unlimited(func() error {
+		if _, err := generate(backlog); err != nil {
+			return err
+		}
+		_, err := r.stage.settle()
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	if err := r.b.startLast(); err != nil {
+		return err
+	}
+	return r.b.awaitPartitions(r.waiting, r.brokers)
+}
+
+func (r *backgroundRun) catchUp() error { return r.b.awaitRebuild(r.topic, r.stored) }
+
+// newWaitingProducer returns a producer of r.waiting, or of a new topic that has taken its first writes. The caller closes it.
+func (r *backgroundRun) newWaitingProducer() (client *kgo.Client, topic string, err error) {
+	o := loadOptions{Address: r.b.addresses(), Topic: cmp.Or(r.waiting, fmt.Sprint("waiting-", time.Now().UnixNano()))}
+	client, err = o.producer(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
+	if err != nil || r.waiting != "" {
+		return client, o.Topic, err
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), senderTimeout)
+	defer cancel()
+	err = r.createOnEachBroker(o.Topic)
+	for i := 0; err == nil && i < 20*r.brokers; i++ { // The first writes create files.
+		err = writeAndWait(ctx, client, i%r.brokers)
+	}
+	if err != nil {
+		client.Close()
+		return nil, "", err
+	}
+	return client, o.Topic, nil
+}
+
+func writeAndWait(ctx context.Context, client *kgo.Client, partition int) error {
+	return client.ProduceSync(ctx, &kgo.Record{Partition: int32(partition), Value: make([]byte, 200)}).FirstErr()
+}
 
 // longestWrite returns the longest wait of one producer on each broker, during some work and for afterWork.
 func (r *backgroundRun) longestWrite(work func() error) (longest time.Duration, err error) {
-	o := loadOptions{Address: r.b.addresses(), Topic: fmt.Sprint("waiting-", time.Now().UnixNano())}
-	client, err := o.producer(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
+	client, topic, err := r.newWaitingProducer()
 	if err != nil {
 		return 0, err
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), senderTimeout)
 	defer cancel()
-	if err := r.createOnEachBroker(o.Topic); err != nil {
-		return 0, err
-	}
-	write := func(partition int) error {
-		return client.ProduceSync(ctx, &kgo.Record{Partition: int32(partition), Value: make([]byte, 200)}).FirstErr()
-	}
-	for i := range 20 * r.brokers { // The first writes create files.
-		if err := write(i % r.brokers); err != nil {
-			return 0, err
-		}
-	}
 
 	var producers sync.WaitGroup
 	var ended atomic.Bool
@@ -220,7 +282,7 @@ func (r *backgroundRun) longestWrite(work func() error) (longest time.Duration, 
 		producers.Go(func() {
 			for !ended.Load() && errs[i] == nil {
 				began := time.Now()
-				errs[i] = write(i)
+				errs[i] = writeAndWait(ctx, client, i)
 				waits[i] = max(waits[i], time.Since(began))
 				time.Sleep(probePause)
 			}
@@ -230,7 +292,7 @@ func (r *backgroundRun) longestWrite(work func() error) (longest time.Duration, 
 	time.Sleep(afterWork)
 	ended.Store(true)
 	producers.Wait()
-	return slices.Max(waits), errors.Join(err, errors.Join(errs...), r.b.deleteTopic(o.Topic))
+	return slices.Max(waits), errors.Join(err, errors.Join(errs...), r.b.deleteTopic(topic))
 }
 
 // createOnEachBroker creates a topic whose partition i has its only replica on broker i+1.
