@@ -89,11 +89,12 @@ func (b *Broker) findAnywhere(ctx context.Context, q records.Query, within time.
 		if partitions = f.round(ctx, partitions); len(partitions) == 0 || f.peerFull || f.late(ctx) {
 			break
 		}
-		soon := tries < findTries
 		for _, n := range partitions { // all of them are noted
-			soon = b.electing(kafkaproto.PartitionID{Topic: f.topic.ID, Partition: n}) || soon
+			if b.electing(kafkaproto.PartitionID{Topic: f.topic.ID, Partition: n}) {
+				tries = 0 // The winner gets all its tries, because it is known before it can serve.
+			}
 		}
-		if !soon {
+		if tries >= findTries {
 			break
 		}
 		task.Pause(b.Clock, electionLook, nil)
