@@ -31,6 +31,9 @@ const (
 	healEvery = time.Second
 	// reportTimeout bounds one report.
 	reportTimeout = 4 * time.Second
+	// reportsAtOnce overlaps the round trips for the many replicas of a lost disk. It is a quarter of the calls that a
+	// connection carries at once.
+	reportsAtOnce = 32
 )
 
 // unusableReplica is the request of methodUnusable.
@@ -87,13 +90,15 @@ func (h *healer) round(ctx context.Context) time.Duration {
 
 // reportOffline reports the open replicas that are offline and returns their number.
 func (h *healer) reportOffline(ctx context.Context) (left int) {
-	for _, p := range h.env.Engine.All() {
-		if ctx.Err() == nil && p.Unusable() {
-			left++
+	offline := slices.DeleteFunc(h.env.Engine.All(), func(p *engine.Partition) bool { return !p.Unusable() })
+	workers := min(len(offline), reportsAtOnce)
+	task.Parallel(ctx, workers, func(first int) {
+		for i := first; i < len(offline) && ctx.Err() == nil; i += workers {
+			p := offline[i]
 			_ = h.report(ctx, p.ID(), p.Replica(), p.Damaged() && p.Condemn() == nil) // the next round retries
 		}
-	}
-	return left
+	})
+	return len(offline)
 }
 
 // reportUnopened reports the replicas that failed to open and returns their number. A replica that has opened since is
