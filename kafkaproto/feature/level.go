@@ -50,7 +50,8 @@ var summaries = [...]string{
 		"no editable user names",
 	Level9: "blocked users; compressed write-ahead log; committed offsets that show whether a loss followed them, also in backups",
 
-	Level10: "internal topics with at least the replicas that their settings ask for; wider windows for snapshots",
+	Level10: "internal topics with at least the replicas that their settings ask for; wider windows for snapshots; " +
+		"preferred racks for leaders; replication through the bucket",
 }
 
 // Newest returns the highest level that this release supports.

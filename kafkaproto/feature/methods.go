@@ -37,6 +37,8 @@ var methodLevels = map[uint16]Level{
 
 	0x411: Level8, // where a group listed by acked retention continues
 	0x412: Level8, // whether a disk is too low to keep finished records
+
+	0x632: Level10, // reference to appends in the bucket
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the

@@ -84,5 +84,8 @@ func RemoteCacheBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/8,
 // UploadIndexBytes returns how much of an object's key index one upload may keep in memory.
 func UploadIndexBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/256, 32<<20) }
 
+// TransitBytes returns the memory for appends that a broker sends through the bucket. Those that it receives have as much.
+func TransitBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/16, 256<<20) }
+
 // MaxDecoded returns the largest size in bytes of one decoded request or decompressed batch.
 func MaxDecoded() int { return int(min(cmp.Or(limit.Load(), DefaultLimit)/8, 1<<30)) }

@@ -4,6 +4,7 @@
 //	owner                                          the token of the cluster that may write
 //	backups/SEQUENCE                               the cluster's metadata
 //	check/                                         objects that test the store, which a cluster ignores
+//	transit/NODE/RUN-COUNTER                       encrypted appends on their way to followers, which may be deleted
 //	topics/TOPIC-ID/PARTITION/TERM-COUNTER.data    a range of offsets
 //	topics/TOPIC-ID/PARTITION/TERM-COUNTER.manifest
 //

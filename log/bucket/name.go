@@ -17,6 +17,9 @@ const (
 // CheckPrefix begins the keys of the objects that test a store. They hold no data, and an interrupted test leaves some behind.
 const CheckPrefix = "check/"
 
+// TransitPrefix begins the keys of the objects that carry Raft's appends between brokers. Nothing stored refers to them.
+const TransitPrefix = "transit/"
+
 // Partition identifies a partition in the bucket.
 type Partition struct {
 	Topic kafkaproto.TopicID
