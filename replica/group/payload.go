@@ -60,6 +60,15 @@ func (g *Group) ReadFromLog(m *transport.Message) {
 	}
 }
 
+// FromLog returns a copy of an append that takes its batches from the log. The original still has to be sent or dropped.
+func (g *Group) FromLog(m *transport.Message) transport.Message {
+	logged := transport.Message{Group: m.Group, Raft: m.Raft}
+	if p := payloadOf(g.log, m.Raft.Entries); p != nil {
+		logged.Payload = p
+	}
+	return logged
+}
+
 // largestKept is what a message may have to be sent as it is.
 const largestKept = 1 << 20
 
@@ -132,6 +141,17 @@ func (p *filePayload) Slice(from, to int64) transport.Payload {
 		last++
 	}
 	return &filePayload{log: p.log, batches: p.batches[first:last:last], size: to - from}
+}
+
+// Join implements transport.Joiner.
+func (p *filePayload) Join(next transport.Payload) bool {
+	more, ok := next.(*filePayload)
+	if !ok || more.log != p.log {
+		return false
+	}
+	p.batches = append(p.batches, more.batches...)
+	p.size += more.size
+	return true
 }
 
 // Load reads the batches. A truncation may have replaced them meanwhile: each must be the one that its

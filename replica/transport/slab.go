@@ -27,6 +27,8 @@ type slab struct {
 	// held is what the budget is owed, nil budget: nothing.
 	held   int64
 	budget *semaphore.Weighted
+	// ended, if set, is called instead, for a payload that is part of a bundle.
+	ended func()
 }
 
 // lease is the right to a slab's bytes until end.
@@ -40,6 +42,10 @@ func (l lease) end() {
 		return
 	}
 	s := l.s
+	if s.ended != nil {
+		s.ended()
+		return
+	}
 	if s.budget != nil {
 		s.budget.Release(s.held)
 		s.budget, s.held = nil, 0
