@@ -95,5 +95,9 @@ func (h *commitHistory) reaches(index uint64, off kafkaproto.Offset) bool {
 // ago. Under load, a near majority commits every entry before a distant replica can respond. The caller holds mu and leads.
 func (r *replicated) dueFrom(id uint64) uint64 {
 	ago := ticksOf(r.e.distances.of(r.nodes[id]))
-	return r.commits[min(ago, len(r.commits)-1)].index
+	due := r.commits[min(ago, len(r.commits)-1)].index
+	if r.detours != nil {
+		return r.excuseDetour(id, due)
+	}
+	return due
 }

@@ -49,6 +49,8 @@
 //	E19 The backlog of a lagging follower passes through a window of its broker, so that the follower's commit rounds
 //	    stay short. New records bypass the window, so the follower gains at any write rate (backlog.go).
 //	E20 A follower that keeps up counts as caught up at any distance (distance.go).
+//	E21 Only appends to a voter that keeps up take a Detour. At a loss, a delay or a change of path, Raft repeats the
+//	    pending ones directly (detour.go).
 //
 // Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock, credit.mu,
 // distances.mu, the windows' locks and replicated.leadMu may be taken under replicated.mu. Only a group's lock is held

@@ -87,6 +87,7 @@ type Engine struct {
 	lagTicks     int
 	lazyCommit   bool
 	transport    Sender
+	detour       atomic.Pointer[Detour]
 	files        Opener
 	tasks        tasks // fetches of files
 	onLeadership func(*Partition, Leadership)

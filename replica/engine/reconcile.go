@@ -20,6 +20,7 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 		return false
 	}
 	r.reassignment.Store(reassignmentOf(s))
+	r.setDetour(s.Detour)
 	changed = r.failover.update(s.Failover, r.self)
 	for id := range r.nodes { // a damaged one's place was given to another; raft may count it still
 		if slices.Contains(s.Lost, id) || !slices.ContainsFunc(s.Replicas, func(m Replica) bool { return m.ID == id }) {

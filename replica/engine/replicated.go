@@ -109,6 +109,7 @@ type replicated struct {
 	held       map[uint64][]transport.Message // for replicas that are throttled or lag, until they may be sent
 	backlogs   map[uint64]*backlog            // of the followers that lag
 	transfers  map[uint64]*transfer           // to the learners of the current configuration
+	detours    *detours                       // nil without Spec.Detour
 }
 
 type proposal struct {
@@ -464,6 +465,9 @@ func (r *replicated) ticked(after *after) {
 		r.lookAtLag(after)
 		r.giveBack()
 	}
+	if r.detours != nil && r.g.Role().Leading {
+		r.tickDetours()
+	}
 	r.sendAllHeld()
 	r.tickBacklogs()
 	if r.mayRest() {
@@ -492,6 +496,9 @@ func (r *replicated) unreachable(to kafkaproto.NodeID) {
 			if node == to {
 				g.ReportUnreachable(id)
 				r.dropBacklog(id)
+				if r.detours != nil {
+					r.recall(r.detouredOf(id))
+				}
 			}
 		}
 	})

@@ -29,6 +29,8 @@ type Spec struct {
 	MinInSync int32
 	// Failover is set for a partition with two replicas.
 	Failover Failover
+	// Detour sends appends by the link of Engine.SetDetour where possible. A managed group ignores it.
+	Detour bool
 }
 
 func (s *Spec) solo() bool { return len(s.Replicas) <= 1 && !s.Managed }

@@ -71,6 +71,10 @@ const throttled = 64 << 10
 // up, or the window of a backlog is full. What is kept counts as on its way for raft, which sends no more than its window.
 // An append without entries behind those that are kept says nothing new. The caller holds mu.
 func (r *replicated) send(to uint64, m *transport.Message) {
+	if r.detours != nil && m.Raft.Type == pb.MsgApp && r.divert(to, m) {
+		return
+	}
+
 	node, ok := r.nodes[to]
 	if ok && m.Raft.Type == pb.MsgApp && r.isBacklog(to, m) {
 		r.beginBacklog(to, m)

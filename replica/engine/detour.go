@@ -1,0 +1,148 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/group"
+	"github.com/sluicelog/sluice/replica/transport"
+)
+
+// Detour is a second link for appends, which is slower than the transport but cheaper. Like the transport it may lose,
+// delay or repeat a message, so no guarantee depends on it. Responses, heartbeats and votes never take it.
+type Detour interface {
+	// Send offers an append whose payload is read from the log later. It must not block. If it returns false, the engine
+	// uses the transport. The link passes the appends to Engine.Raft on the follower's broker in order, and calls
+	// Engine.Unreachable for those that it loses.
+	Send(to kafkaproto.NodeID, m transport.Message) bool
+}
+
+// SetDetour sets the link of the partitions with Spec.Detour.
+func (e *Engine) SetDetour(d Detour) { e.detour.Store(&d) }
+
+// detourTicks is how long an append on the detour may stay unacknowledged. It exceeds the link's own deadline, and so
+// detects only a loss after the delivery, or a stalled follower. It is well below stalledTicks.
+const detourTicks = 25
+
+// detours is a leader's state for the followers that may be reached by the detour. The group's lock guards it.
+type detours struct {
+	term      uint64
+	followers []*detoured
+}
+
+// detoured is one follower.
+type detoured struct {
+	id     uint64
+	last   uint64 // the index of the last entry that took the detour; 0 after a recall
+	oldest logEnd // an index that it has yet to acknowledge, and since when
+	resume uint64 // entries go directly until it has acknowledged this index
+}
+
+// setDetour applies Spec.Detour. The caller holds mu, or is the only user.
+func (r *replicated) setDetour(on bool) {
+	switch {
+	case on && r.detours == nil:
+		r.detours = new(detours)
+	case !on && r.detours != nil:
+		for _, f := range r.detours.followers {
+			r.recall(f)
+		}
+		r.detours = nil
+	}
+}
+
+// detouredOf returns the state of a follower in the current term. The caller holds mu, and has checked r.detours.
+func (r *replicated) detouredOf(id uint64) *detoured {
+	d := r.detours
+	if term := r.g.Role().Term; term != d.term {
+		*d = detours{term: term}
+	}
+	if i := slices.IndexFunc(d.followers, func(f *detoured) bool { return f.id == id }); i >= 0 {
+		return d.followers[i]
+	}
+
+	f := &detoured{id: id}
+	d.followers = append(d.followers, f)
+	return f
+}
+
+// divert reports whether it has disposed of an append, which otherwise goes directly. The caller holds mu.
+func (r *replicated) divert(to uint64, m *transport.Message) bool {
+	f, p := r.detouredOf(to), r.progressOf(to)
+	pending := p.Match < f.last
+	link := r.e.detour.Load()
+
+	switch {
+	case link == nil || !r.mayDetour(f, &p):
+	case m.Payload == nil && !pending: // There are no bytes to save.
+		return false
+	case len(m.Raft.Entries) == 0: // It would overtake, and be rejected. Heartbeats also carry the commit index.
+		return true
+	case (*link).Send(r.nodes[to], r.g.FromLog(m)):
+		f.last = m.Raft.Index + uint64(len(m.Raft.Entries))
+		if !pending {
+			f.oldest = logEnd{index: f.last, tick: r.ticks}
+		}
+		m.Drop()
+		return true
+	}
+
+	if !r.recall(f) {
+		return false
+	}
+	m.Drop() // It would overtake, and Raft repeats it with the others.
+	return true
+}
+
+// mayDetour is false whenever a delay would hold up more than this partition's writes, or prolong a follower's recovery.
+func (r *replicated) mayDetour(f *detoured, p *group.Progress) bool {
+	node, member := r.nodes[f.id]
+	keepsUp := p.Replicating && !p.Learner && p.Match >= f.resume && !r.lags(f.id) && len(r.held[f.id]) == 0 && r.backlogs[f.id] == nil
+	if !member || !keepsUp || r.unfit[f.id] || !r.e.lives(node) {
+		return false
+	}
+	return r.g.Role().Ready && !r.g.Transferring() && !r.e.isStopping(node) && !r.e.isStopping(r.e.self)
+}
+
+// recall counts a follower's pending appends as lost, and has Raft repeat them directly. It reports whether there were
+// any. The caller holds mu.
+func (r *replicated) recall(f *detoured) bool {
+	if !r.g.Role().Leading || r.progressOf(f.id).Match >= f.last {
+		return false
+	}
+
+	f.last, f.resume = 0, r.g.Tail()
+	r.do(func(g *group.Group) {
+		g.ReportUnreachable(f.id)
+		if node, member := r.nodes[f.id]; member && g.Role().Leading && r.e.lives(node) {
+			g.Heard(f.id) // Otherwise Raft would wait for the next heartbeat.
+		}
+	})
+	return true
+}
+
+// tickDetours recalls the appends that are overdue, or that should no longer take the detour. The caller holds mu and leads.
+func (r *replicated) tickDetours() {
+	for _, peer := range *r.peers.Load() {
+		f, p := r.detouredOf(peer.ID), r.progressOf(peer.ID)
+		if p.Match >= f.last {
+			continue
+		}
+
+		if p.Match >= f.oldest.index {
+			f.oldest = logEnd{index: f.last, tick: r.ticks}
+		}
+		if r.ticks-f.oldest.tick > detourTicks || !r.mayDetour(f, &p) {
+			r.recall(f)
+		}
+	}
+}
+
+// excuseDetour lowers the index that is due from a follower whose next entries are on the detour, where detourTicks
+// bounds their delay. The caller holds mu and leads.
+func (r *replicated) excuseDetour(id, due uint64) uint64 {
+	if match := r.progressOf(id).Match; match < r.detouredOf(id).last {
+		return min(due, match)
+	}
+	return due
+}
