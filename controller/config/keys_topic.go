@@ -272,6 +272,11 @@ var topicKeys = []Key{
 			"partition with more than one replica is always strict.",
 	},
 	{
+		Name: ReplicationPathKey, Type: String, Default: "direct", Valid: oneOf("direct", "bucket"), Ours: true, FeatureLevel: 10,
+		Doc: "'bucket' sends records to followers in other racks through object storage, which avoids charges between zones " +
+			"and slows writes. See `sluice docs operate/zones`.",
+	},
+	{
 		Name: "sluice.two.replica.failover", Type: String, Default: "auto", Valid: oneOf("auto", "true", "false"),
 		Ours: true, FeatureLevel: 5,
 		Doc: "If true and min.insync.replicas is 1, a partition with two replicas continues on one when the other " +

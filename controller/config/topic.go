@@ -73,6 +73,8 @@ type Topic struct {
 	DeadLetters bool
 	// Validation is the schema validation of produced records.
 	Validation Validation
+	// ThroughBucket is true if sluice.replication.path is bucket.
+	ThroughBucket bool
 	// Tiering is the topic's use of object storage.
 	Tiering Tiering
 
@@ -119,6 +121,7 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 		RetentionBytes:       r.long("retention.bytes"),
 		RetentionAge:         r.millis("retention.ms"),
 		ViewSource:           overrides[ViewSource],
+		ThroughBucket:        ThroughBucket(overrides),
 		ProducerExpiry:       l.brokerReader().millis("producer.id.expiration.ms"),
 		MaxProducers:         l.brokerReader().number("sluice.partition.max.producers"),
 		TrustCompressed:      !r.flag("sluice.compression.validate"),

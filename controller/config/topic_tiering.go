@@ -34,8 +34,14 @@ func (t *Tiering) storeConfig() store.Tiering {
 
 // IsTieringKey reports whether a topic setting is about object storage.
 func IsTieringKey(name string) bool {
-	return strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.")
+	return strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.") || name == ReplicationPathKey
 }
+
+// ReplicationPathKey chooses how a topic's records reach followers in other racks. It has no broker default.
+const ReplicationPathKey = "sluice.replication.path"
+
+// ThroughBucket reports whether a topic with these overrides replicates through the bucket.
+func ThroughBucket(overrides map[string]string) bool { return overrides[ReplicationPathKey] == "bucket" }
 
 // setTiering runs after the retention and the cleanup policy are final.
 func (t *Topic) setTiering(r, broker reader) {

@@ -151,6 +151,9 @@ func (e *execution) schedulePurge(t *Topic) {
 
 // checkTiering checks the change of a topic's object storage settings, and may add its cleanup policy to next.
 func (e *execution) checkTiering(name string, old, next map[string]string) error {
+	if err := e.checkReplicationPath(name, old, next); err != nil {
+		return err
+	}
 	if err := e.layers.ChangeTiering(old, next); err != nil || next[config.RemoteEnableKey] != "true" {
 		return err
 	}
@@ -159,6 +162,33 @@ func (e *execution) checkTiering(name string, old, next map[string]string) error
 	}
 	if err := e.image.FeatureLevel().Require(feature.Level6, "Configuration "+config.RemoteEnableKey); err != nil {
 		return kafkaproto.Faultf(kerr.InvalidConfig, "%s", *kafkaproto.Message(err))
+	}
+	return nil
+}
+
+// checkReplicationPath rejects replication through the bucket where it could have no effect. A topic that has the setting
+// keeps it, whatever becomes of the bucket and the racks.
+func (e *execution) checkReplicationPath(name string, old, next map[string]string) error {
+	if !config.ThroughBucket(next) || config.ThroughBucket(old) {
+		return nil
+	}
+
+	racks := make(map[string]bool)
+	for _, n := range e.image.Nodes() {
+		if n.Rack != "" && n.IsBroker() {
+			racks[n.Rack] = true
+		}
+	}
+
+	const setting = config.ReplicationPathKey + "=bucket"
+	switch {
+	case IsInternal(name):
+		return kafkaproto.Faultf(kerr.InvalidConfig, "Internal topic %s cannot have %s, because every client would wait for it.", name, setting)
+	case e.layers.BrokerText(config.RemoteURLKey) == "":
+		return kafkaproto.Faultf(kerr.InvalidConfig, "%s needs object storage. Set %s on all brokers.", setting, config.RemoteURLKey)
+	case len(racks) < 2:
+		return kafkaproto.Faultf(kerr.InvalidConfig, "%s needs brokers in at least two racks, because it applies only between racks. "+
+			"Set broker.rack to each broker's zone.", setting)
 	}
 	return nil
 }

@@ -113,6 +113,7 @@ func (s *partitionSet) configure(t *meta.Topic, same []bool) (local []engine.Spe
 		spec := engine.Spec{
 			ID: id, TP: kafkaproto.TopicPartition{Topic: t.Name, Partition: int32(i)},
 			Config: settings.StoreConfig(id), MinInSync: int32(settings.MinInsync), Failover: s.failoverOf(t, int32(i)),
+			Detour: settings.ThroughBucket,
 		}
 		if s.img.Mirrored(t.Name) != nil { // the log start follows the source, so a stopped mirror keeps its records
 			spec.Config.Mirrored, spec.Config.RetentionAge, spec.Config.RetentionBytes = true, 0, 0
