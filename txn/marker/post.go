@@ -32,12 +32,16 @@ const (
 	// Neither follows the distance: the leader measures them, and a commit takes one round trip.
 	patience     = 500 * time.Millisecond
 	longPatience = 8 * time.Second
+	// bucketPatience covers a commit that falls back from the bucket to the direct path.
+	bucketPatience = 3 * time.Second
 )
 
 // lane is a way to a broker: partitions that are slow to commit have one of their own (K4).
 type lane struct {
 	to   kafkaproto.NodeID
 	slow bool
+	// throughBucket separates the transactions with a partition whose every commit waits for object storage.
+	throughBucket bool
 }
 
 // letter is one transaction's markers on their way to a broker; took gets nil when there was no answer.
@@ -138,8 +142,11 @@ func (p *post) encode(to lane, batch []letter) []byte {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Version = callVersion
 	number, wait := p.number(), patience
-	if to.slow {
+	switch {
+	case to.slow:
 		wait = longPatience
+	case to.throughBucket:
+		wait = bucketPatience
 	}
 	for i := range batch {
 		stamp(&batch[i].marker, batch[i].shard, number)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -184,6 +185,7 @@ func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.
 		}
 		byLeader[to] = append(byLeader[to], p)
 	}
+	throughBucket := slices.ContainsFunc(work.Partitions, w.replicatesThroughBucket)
 	var marked collector
 	marked.all.add(1)
 	for _, tp := range work.Partitions {
@@ -201,7 +203,7 @@ func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.
 			route(lane{to: here}, place{TopicPartition: tp})
 		default:
 			if n, epoch, ok := w.o.Peers.Leader(kafkaproto.PartitionID{Topic: t.ID, Partition: tp.Partition}); ok {
-				route(lane{n, w.post.isSlow(tp)}, place{tp, t.ID, epoch})
+				route(lane{to: n, slow: w.post.isSlow(tp), throughBucket: throughBucket}, place{tp, t.ID, epoch})
 			}
 		}
 	}
@@ -224,6 +226,11 @@ func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.
 	}
 	marked.all.then(func() { done(marked.list) })
 	marked.all.done()
+}
+
+func (w *Writer) replicatesThroughBucket(tp kafkaproto.TopicPartition) bool {
+	t := w.o.Topic(tp.Topic)
+	return t != nil && config.ThroughBucket(t.Config)
 }
 
 // here stands for this broker among the leaders.
