@@ -99,13 +99,27 @@ func (d dir) Put(ctx context.Context, key string, body Body) error {
 	if err := body.CopyTo(f); err != nil {
 		return fmt.Errorf("write %s: %w", key, err)
 	}
-	if err := errors.Join(f.Sync(), d.mkdirs(filepath.Dir(name)), ctx.Err()); err != nil {
+	if err := f.Sync(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), name); err != nil {
+	err = d.place(ctx, f.Name(), name)
+	for n := 1; n < placeAttempts && errors.Is(err, fs.ErrNotExist); n++ {
+		err = d.place(ctx, f.Name(), name)
+	}
+	if err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(name))
+}
+
+// placeAttempts allows for concurrent deletions, which remove the directories that they leave empty.
+const placeAttempts = 3
+
+func (d dir) place(ctx context.Context, upload, name string) error {
+	if err := errors.Join(d.mkdirs(filepath.Dir(name)), ctx.Err()); err != nil {
+		return err
+	}
+	return os.Rename(upload, name)
 }
 
 // removeAbandoned removes the old files beside a new one, whose time is that of the file server's clock.
@@ -212,7 +226,7 @@ func (d dir) Delete(ctx context.Context, key string) error {
 	if err := os.Remove(name); err != nil {
 		return d.absent(err, nil)
 	}
-	// Removing a directory fails unless it is empty. A concurrent write into that directory fails, and is retried.
+	// Removing a directory fails unless it is empty. A concurrent write into that directory creates it again.
 	for folder := filepath.Dir(name); folder != string(d) && os.Remove(folder) == nil; {
 		folder = filepath.Dir(folder)
 	}
