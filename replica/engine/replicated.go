@@ -349,7 +349,7 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 	if err := r.checkCredit(w); err != nil {
 		return store.Appended{}, err
 	}
-	if err := r.unsettled.mayTake(r.p.tp, len(w.b), r.ticks); err != nil {
+	if err := r.unsettled.mayTake(r.p.tp, len(w.b), r.ticks, r.detours != nil); err != nil {
 		return store.Appended{}, err
 	}
 	w.at.cuts = r.p.cuts.Load()
@@ -370,6 +370,9 @@ func (r *replicated) publish(out *group.Output, after *after) {
 	for i := range out.Messages {
 		m := &out.Messages[i]
 		r.send(m.To, &m.Message)
+	}
+	if r.detours != nil && r.g.Transferring() { // Writes wait until the successor has everything.
+		r.tickDetours()
 	}
 	for _, m := range out.Snapshots {
 		r.ship(m)

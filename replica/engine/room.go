@@ -74,11 +74,15 @@ const (
 
 // mayTake refuses a batch at once, whatever acks says, when too much waits for a majority that does not
 // answer. The caller holds mu.
-func (u *unsettled) mayTake(tp kafkaproto.TopicPartition, size, tick int) error {
+func (u *unsettled) mayTake(tp kafkaproto.TopicPartition, size, tick int, detoured bool) error {
 	if u.bytes == 0 {
 		u.since = tick
 	}
-	if u.bytes > unsettledMost && tick-u.since >= unsettledTicks {
+	patience := unsettledTicks
+	if detoured { // A commit may have to wait for a recall.
+		patience += detourTicks
+	}
+	if u.bytes > unsettledMost && tick-u.since >= patience {
 		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%d bytes of %s wait for a majority of its replicas", u.bytes, tp)
 	}
 	u.bytes += int64(size)
