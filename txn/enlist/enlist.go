@@ -34,6 +34,8 @@ const (
 	// maxCalls bounds the calls in flight to one broker. The transport accepts 128, and held requests must leave room for
 	// the markers that they wait for.
 	maxCalls = 112
+	// maxSlowCalls is the limit for a Request that is Slow, so that other transactions keep a part of maxCalls.
+	maxSlowCalls = 64
 )
 
 // Options is what an Enlister is made of.
@@ -73,6 +75,8 @@ type Request struct {
 	// Version is the client's transaction.version: from 2 on the partitions are added, below they must have
 	// been added before.
 	Version int16
+	// Slow means that the previous transaction's markers usually wait for object storage. It is not sent.
+	Slow bool
 }
 
 // Enlist calls done once: with nil when all partitions are part of the transaction, durably. INVALID_TXN_STATE:
@@ -84,8 +88,8 @@ func (e *Enlister) Enlist(r Request, done func(error)) {
 		done(err)
 	case here:
 		e.local(r, done)
-	case !e.beginCall(n):
-		done(kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "%d requests are waiting for the coordinator on node %d", maxCalls, n))
+	case !e.beginCall(n, r.Slow):
+		done(kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "too many requests are waiting for the coordinator on node %d", n))
 	default:
 		e.remote(n, r, func(err error) {
 			e.endCall(n)
@@ -95,10 +99,10 @@ func (e *Enlister) Enlist(r Request, done func(error)) {
 }
 
 // beginCall counts a call to a broker, unless maxCalls are in flight.
-func (e *Enlister) beginCall(to kafkaproto.NodeID) bool {
+func (e *Enlister) beginCall(to kafkaproto.NodeID, slow bool) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.calls[to] >= maxCalls {
+	if e.calls[to] >= maxCalls || slow && e.calls[to] >= maxSlowCalls {
 		return false
 	}
 	e.calls[to]++

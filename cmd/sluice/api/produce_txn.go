@@ -90,7 +90,7 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 
 		voided := len(errs) < len(q.Partitions) && !maps.Equal(q.guards, again.guards)
 		mayRecover := enlistMayRecover(errs[q.Partitions[0]], q.Version)
-		if errors.Is(errs[q.Partitions[0]], kerr.ConcurrentTransactions) {
+		if errors.Is(errs[q.Partitions[0]], kerr.ConcurrentTransactions) && !q.Slow {
 			retries.pause = min(stuckMarkerPause, op.b.Clock.Now().Sub(asked)) // A coordinator of 0.7 holds it for 100 ms.
 		}
 		if (voided || mayRecover) && retries.wait(op.r) {
@@ -204,6 +204,7 @@ func (op *produceOp) question(req *kmsg.ProduceRequest, now int64) question {
 			q.guards[p.TP()] = guard
 			q.Producer = coord.Producer{ID: h.ProducerID, Epoch: h.ProducerEpoch}
 			q.Partitions = append(q.Partitions, p.TP())
+			q.Slow = q.Slow || topic.Config.ThroughBucket
 		}
 	}
 	return q
