@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -227,7 +228,7 @@ func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
 		t.turn.behind = int64(t.cursor.next) < part.HighWatermark
 		if err != nil {
 			c.fail(ctx, t, err)
-		} else if t.p.HighWatermark() < t.settle {
+		} else if t.p.HighWatermark() < t.settle && !c.commitsSlowly(t.p) {
 			unsettled[t.p] = t.settle
 		}
 	}
@@ -236,6 +237,12 @@ func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
 	for p, end := range unsettled {
 		_ = awaitCommit(bounded, p, end) // prepare skips the partitions that are still behind
 	}
+}
+
+// commitsSlowly reports whether a partition replicates through the bucket, for which the others must not wait.
+func (c *copier) commitsSlowly(p *engine.Partition) bool {
+	t := c.r.o.Controller.Image().TopicByID(p.ID().Topic)
+	return t != nil && config.ThroughBucket(t.Config)
 }
 
 // partsOf returns the part of a response for each task, and the size of all records.
