@@ -53,6 +53,7 @@ var outsideGate = map[string]string{
 	"cmd/sluice/cli":                                     "a client, and the scratch directories of `dev` and `local`",
 
 	"cmd/sluice/internal/features/objects/objectstore/put.go:probeCRC": "the object that it has just written",
+	"cmd/sluice/internal/features/objects/transit":                     "messages between brokers",
 }
 
 // TestDeletionsPassTheGate allows a call that can delete records only inside a function that is given to gate.Gate.Pass.

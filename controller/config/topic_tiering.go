@@ -41,7 +41,9 @@ func IsTieringKey(name string) bool {
 const ReplicationPathKey = "sluice.replication.path"
 
 // ThroughBucket reports whether a topic with these overrides replicates through the bucket.
-func ThroughBucket(overrides map[string]string) bool { return overrides[ReplicationPathKey] == "bucket" }
+func ThroughBucket(overrides map[string]string) bool {
+	return overrides[ReplicationPathKey] == "bucket"
+}
 
 // setTiering runs after the retention and the cleanup policy are final.
 func (t *Topic) setTiering(r, broker reader) {

@@ -15,6 +15,7 @@ import (
 // All lists the features in the order in which they start and subscribe to the metadata. They stop in reverse order.
 var All = []host.Feature{
 	objects.Uploads,
+	objects.Transit,
 	heal.Feature,
 	registry.Feature,
 	acked.Feature,

@@ -182,7 +182,7 @@ var sections = []struct {
 			Cause:  "The store refuses to delete objects of a deleted topic, or under `transit/`.",
 			Remedy: "Allow deletions, and remove holds, locks and snapshots."},
 		{Name: "replication_direct", Severity: Warning, Readers: Administrators, Page: "operate/zones",
-			Cause:  "For ten minutes, a broker has sent records directly although `sluice.replication.path` is `bucket`.",
+			Cause:  "For most of ten minutes, a broker has sent records directly although `sluice.replication.path` is `bucket`.",
 			Remedy: "Correct the cause that it names. Only the cost is affected."},
 		{Name: "no_backup", Severity: Warning, Readers: Public, Page: "backup-and-migration/tiering",
 			Cause:  "The cluster has object storage, but a topic does not use it. A restore would bring it back empty.",

@@ -2,6 +2,7 @@
 //
 //	ownership     keeps two clusters from writing one prefix
 //	tiering       uploads partitions
+//	transit       carries Raft's appends between racks
 //	backup        backs up the metadata and restores a cluster
 //	remoteadmin   status, verification, problems and metrics
 //	objectstore   the clients

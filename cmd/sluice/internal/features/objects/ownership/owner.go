@@ -41,7 +41,7 @@ func (o owner) lease() time.Duration {
 type reading struct {
 	owner
 	missing bool // there is no owner object
-	empty   bool // nor any other object outside bucket.CheckPrefix
+	empty   bool // nor any other object outside bucket.CheckPrefix and bucket.TransitPrefix
 }
 
 var errEnough = errors.New("end of the listing")
@@ -55,7 +55,7 @@ func read(ctx context.Context, store bucket.Store) (r reading, err error) {
 		return r, err
 	}
 	err = store.List(ctx, "", func(item bucket.Item) error {
-		if strings.HasPrefix(item.Key, bucket.CheckPrefix) {
+		if strings.HasPrefix(item.Key, bucket.CheckPrefix) || strings.HasPrefix(item.Key, bucket.TransitPrefix) {
 			return nil
 		}
 		return errEnough
