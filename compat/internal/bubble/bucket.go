@@ -26,6 +26,9 @@ func (p *program) wrapBucket(url string, store bucket.Store) bucket.Store {
 	if path, ok := strings.CutPrefix(url, "file://"); ok {
 		return directory{store, path, p}
 	}
+	if url == sharedBucketURL {
+		return directory{sharedBucket.Load(), os.DevNull, p} // No file is found under that path.
+	}
 	return store
 }
 
