@@ -61,6 +61,7 @@ func (c *core) step(now time.Time, s sight) []decision {
 	c.watch(now, s.image.Nodes())
 	if !s.active {
 		c.heard, c.loads, c.space = nil, loads{}, space{}
+		c.image = nil
 		return nil
 	}
 	if out := c.fence(now, s); len(out) > 0 {

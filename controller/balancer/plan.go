@@ -26,6 +26,7 @@ type planner struct {
 	held   []reason                    // what was said last of why nothing moves
 	stored map[kafkaproto.NodeID]int64 // bytes on each broker, when it was last looked at
 	space  space
+	image  *meta.Image // at the last step as the active controller
 }
 
 // reason tells what holds moves up by more than its numbers.
@@ -57,8 +58,27 @@ func (p *planner) watch(now time.Time, nodes []*meta.Node) {
 	}
 }
 
+// watchRacks brings the next plan forward when the order of replicas may no longer follow sluice.leader.racks.
+func (p *planner) watchRacks(now time.Time, s sight) {
+	old := p.image
+	p.image = s.image
+	soon := now.Add(settling)
+	if old == nil || old == s.image || !p.due.After(soon) {
+		return
+	}
+
+	newDefault := !slices.Equal(old.LeaderRacks(nil, s.env.Static), s.image.LeaderRacks(nil, s.env.Static))
+	hasRacks := func(c meta.Change) bool {
+		return c.New != nil && len(s.image.LeaderRacks(c.New.Config, s.env.Static)) > 0
+	}
+	if newDefault || slices.ContainsFunc(meta.TopicChanges(old, s.image), hasRacks) {
+		p.due = soon
+	}
+}
+
 // plan decides what moves next, when it is time to.
 func (p *planner) plan(now time.Time, s sight, l *loads) []decision {
+	p.watchRacks(now, s)
 	if now.Before(p.due) || !l.complete(s.image.Nodes()) {
 		return nil
 	}
@@ -105,9 +125,14 @@ func (p *planner) cluster(now time.Time, s sight, l *loads) placement.Cluster {
 		}
 	}
 	p.stored = make(map[kafkaproto.NodeID]int64, len(c.Brokers))
+	var racks []string // of the topic at hand
 	for i := range c.Partitions {
 		part := &c.Partitions[i]
 		part.Leader = s.leader(part.ID)
+		if i == 0 || part.ID.Topic != c.Partitions[i-1].ID.Topic {
+			racks = s.image.LeaderRacks(s.image.TopicByID(part.ID.Topic).Config, s.env.Static)
+		}
+		part.LeaderRacks = racks
 		v := l.of[part.ID]
 		part.Bytes, part.In, part.Out = v.Bytes, float64(v.In), float64(v.Out)
 		for _, n := range part.Replicas {

@@ -184,6 +184,10 @@ var netKeys = []Key{
 			"brokers, and to balance replicas, bytes and leaders. Set it cluster-wide.",
 	},
 	{
+		Name: LeaderRacksKey, Type: List, Default: "", Valid: rackList(), Ours: true, Update: Anywhere, FeatureLevel: 10,
+		Doc: "The default racks for leaders, also of internal topics. Set it cluster-wide, or alike on all brokers and controllers.",
+	},
+	{
 		Name: "sluice.balancer.lost.after.ms", Type: Long, Default: "1800000", Ours: true, Update: Anywhere,
 		Valid: atLeast(0),
 		Doc: "How long a broker may stay fenced before its replicas are re-replicated on other brokers. Set it " +

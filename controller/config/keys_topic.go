@@ -272,6 +272,11 @@ var topicKeys = []Key{
 			"partition with more than one replica is always strict.",
 	},
 	{
+		Name: LeaderRacksKey, Type: List, Default: "", Valid: rackList(), Ours: true, FeatureLevel: 10,
+		Aliases: []Alias{{Name: LeaderRacksKey}},
+		Doc:     "Leaders go to the first of these racks that has an in-sync replica. See `sluice docs operate/zones`.",
+	},
+	{
 		Name: ReplicationPathKey, Type: String, Default: "direct", Valid: oneOf("direct", "bucket"), Ours: true, FeatureLevel: 10,
 		Doc: "'bucket' sends records to followers in other racks through object storage, which avoids charges between zones " +
 			"and slows writes. See `sluice docs operate/zones`.",

@@ -199,6 +199,9 @@ func (e *execution) alterBroker(r AlterResource, replace bool) (Record, error) {
 	if err := e.checkSettings(set, config.BrokerKey); err != nil {
 		return nil, err
 	}
+	if _, ok := set[config.LeaderRacksKey]; ok && r.Name != "" {
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%s applies to the whole cluster: set it without a broker id.", config.LeaderRacksKey)
+	}
 	return brokerConfigRecord{Broker: r.Name, Version: version + 1, Set: set, Delete: remove, FollowAuthor: r.Author}, nil
 }
 

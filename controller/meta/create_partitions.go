@@ -90,7 +90,7 @@ func (e *execution) grow(g GrowTopic, added *int) (partitionsRecord, error) {
 		}
 	} else {
 		var err error
-		if r.Partitions, err = e.place(t.Name, targets(t), more, factor); err != nil {
+		if r.Partitions, err = e.place(t.Name, t.Config, targets(t), more, factor); err != nil {
 			return r, kafkaproto.Faultf(kerr.InvalidReplicationFactor,
 				"Unable to replicate the partition %d time(s): %s", factor, err)
 		}

@@ -123,7 +123,7 @@ func (e *execution) newTopic(t NewTopic, internal bool) (topicRecord, error) {
 		return r, kafkaproto.Faultf(kerr.InvalidPartitions,
 			"Number of partitions was set to an invalid non-positive value.")
 	}
-	r.Partitions, err = e.place(t.Name, nil, int(partitions), replication)
+	r.Partitions, err = e.place(t.Name, r.Config, nil, int(partitions), replication)
 	if err != nil {
 		return r, kafkaproto.Faultf(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): %s", replication, err)
@@ -209,7 +209,7 @@ func (e *execution) replication(t NewTopic, internal bool) (int, error) {
 // place chooses brokers for new partitions of a topic that has some; the error is Kafka's sentence
 // alone.
 func (e *execution) place(
-	topic string, have [][]kafkaproto.NodeID, count, replication int,
+	topic string, overrides map[string]string, have [][]kafkaproto.NodeID, count, replication int,
 ) (partitions, error) {
 	brokers := slices.DeleteFunc(e.candidates(), func(b placement.Broker) bool { return b.Cordoned })
 	cordoned := len(e.image.Brokers()) - len(brokers)
@@ -243,6 +243,7 @@ func (e *execution) place(
 	made := make(partitions, count)
 	for n, replicas := range placement.Place(brokers, placement.Request{
 		Topic: topic, Have: have, Count: count, Replication: replication,
+		LeaderRacks: e.image.LeaderRacks(overrides, e.env.Static),
 	}) {
 		made[n] = newPartition(replicas)
 	}

@@ -45,7 +45,7 @@ func (e *execution) growInternalTopics(c GrowInternalTopics) Result {
 	} {
 		if t := e.image.Topic(topic.name); t != nil {
 			replicas := internalReplicas(e.image.FeatureLevel(), int(e.number(topic.key)), len(usable))
-			res.Partitions = append(res.Partitions, growInternal(changes, t, usable, replicas, left-len(res.Partitions))...)
+			res.Partitions = append(res.Partitions, e.growInternal(changes, t, usable, replicas, left-len(res.Partitions))...)
 		}
 	}
 
@@ -53,13 +53,14 @@ func (e *execution) growInternalTopics(c GrowInternalTopics) Result {
 	return res
 }
 
-func growInternal(changes *changes, t *Topic, usable []placement.Broker, replicas, atMost int) (rows []ReassignedPartition) {
+func (e *execution) growInternal(changes *changes, t *Topic, usable []placement.Broker, replicas, atMost int) (rows []ReassignedPartition) {
 	have := targets(t)
+	racks := e.image.LeaderRacks(t.Config, e.env.Static)
 	for n, p := range t.Partitions {
 		if !p.Settled() || len(p.Replicas) >= replicas || len(rows) >= atMost {
 			continue
 		}
-		have[n] = placement.Extend(usable, p.Target(), placement.Request{Topic: t.Name, Have: have, Replication: replicas})
+		have[n] = placement.Extend(usable, p.Target(), placement.Request{Topic: t.Name, Have: have, Replication: replicas, LeaderRacks: racks})
 		next, _ := p.retarget(have[n])
 		changes.add(t, int32(n), next)
 		rows = append(rows, ReassignedPartition{Topic: t.Name, Partition: int32(n), Version: next.Version})

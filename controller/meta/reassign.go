@@ -102,6 +102,9 @@ func (e *execution) reassign(
 			return p.Version, kafkaproto.Faultf(kerr.InvalidReplicationFactor,
 				"The replication factor is changed from %d to %d", have, len(target))
 		}
+		if err := e.checkLeaderRack(t, r); err != nil {
+			return p.Version, err
+		}
 	}
 	changes.seen[pid] = true
 	next, ok := p.retarget(target)

@@ -294,7 +294,7 @@ func (e *execution) restoreTopic(r topicRecord) (err error) {
 		return nil
 	}
 	replication := min(len(r.Partitions[0].Replicas), max(e.image.MaxReplication(), 1))
-	if r.Partitions, err = e.place(r.Name, nil, len(restored.Seeds), replication); err != nil {
+	if r.Partitions, err = e.place(r.Name, r.Config, nil, len(restored.Seeds), replication); err != nil {
 		return kafkaproto.Faultf(kerr.BrokerNotAvailable, "topic %s cannot be placed: %s", r.Name, err)
 	}
 	for n, seed := range restored.Seeds { // a later recovery takes its lowest term from the version

@@ -107,7 +107,8 @@ func (w *work) even(s spot, refused *Refused) bool {
 				}
 			}
 			if best.p != nil {
-				return w.carry(s, best)
+				w.carry(best, Move{Cause: CauseUneven, Broker: s.n.ID, Measure: s.m, Value: s.n.load[s.m], Mean: w.mean[s.m]})
+				return true
 			}
 		}
 	}
@@ -115,22 +116,18 @@ func (w *work) even(s spot, refused *Refused) bool {
 }
 
 // carry puts an exchange into the plan; where the limits have no room it only says so.
-func (w *work) carry(s spot, x exchange) bool {
+func (w *work) carry(x exchange, m Move) {
 	moves := 1
 	if x.q != nil {
 		moves = 2
 	}
 	if !w.fits(moves, x.bytes()) {
-		return true // w.limited ends the search
-	}
-	m := Move{
-		Cause: CauseUneven, Broker: s.n.ID, Measure: s.m, Value: s.n.load[s.m], Mean: w.mean[s.m],
+		return // w.limited ends the search
 	}
 	w.put(x.p, replaced(x.p.Replicas, x.from.ID, x.to.ID), m)
 	if x.q != nil {
 		w.put(x.q, replaced(x.q.Replicas, x.to.ID, x.from.ID), m)
 	}
-	return true
 }
 
 // rule is what an exchange has to do: make a measure more even. A strict one makes all of them
@@ -149,6 +146,9 @@ func (w *work) lone(from, to *node, r rule, best *exchange, refused *Refused) {
 		w.weigh(exchange{from: from, to: to, p: p}, r, best, refused)
 	}
 }
+
+// near is how many replicas on each side of the best size are looked at for an exchange.
+const near = 8
 
 // pair looks at exchanges of two replicas: those whose difference is about what is needed.
 func (w *work) pair(from, to *node, r rule, best *exchange, refused *Refused) {
@@ -169,7 +169,6 @@ func (w *work) pair(from, to *node, r rule, best *exchange, refused *Refused) {
 		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Topic, b.Topic),
 			cmp.Compare(a.ID.Partition, b.ID.Partition))
 	})
-	const near = 8 // how many on each side of the best size are looked at
 	for _, p := range from.on {
 		if slices.Contains(p.Replicas, to.ID) || r.Measure == Leaders && p.Replicas[0] != from.ID {
 			continue
@@ -209,6 +208,8 @@ func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
 		refused.Worsens++
 	case !w.racksAllow(x.p, x.from, x.to) || x.q != nil && !w.racksAllow(x.q, x.to, x.from):
 		refused.Racks++
+	case w.leavesBestRack(x.p, x.from, x.to) || (x.q != nil && w.leavesBestRack(x.q, x.to, x.from)):
+		refused.LeaderRack++
 	default:
 		*best = x
 	}
@@ -315,6 +316,11 @@ func (w *work) helps(n, far *node, over bool) bool {
 	return w.gain(from, to, v) > least && !w.worsens(from, to, v, Leaders)
 }
 
+// takesLeaders reports whether a broker may get more leaders for balance, which shedLeaders will not take away again.
+func (w *work) takesLeaders(n *node) bool {
+	return n.takes && w.disks.pressure(n.Disk) == 0 && (n.surplus <= 0 || w.disks.uniform)
+}
+
 // edges lists, by the broker that leads or, for the way back, by the one that could, one partition
 // for each pair of brokers.
 func (w *work) edges(forward bool) map[*node][]edge {
@@ -323,12 +329,12 @@ func (w *work) edges(forward bool) map[*node][]edge {
 	all := make(map[*node][]edge)
 	for _, p := range w.parts {
 		from := w.byID[p.Replicas[0]]
-		if !p.still() || from == nil {
+		if !p.still() || from == nil || p.pinned() {
 			continue
 		}
 		for _, id := range p.Replicas[1:] {
 			to := w.byID[id]
-			if to == nil || !to.takes || !from.takes || seen[pair{from, to}] || w.disks.pressure(to.Disk) > 0 || to.surplus > 0 && !w.disks.uniform {
+			if to == nil || !from.takes || seen[pair{from, to}] || !w.takesLeaders(to) {
 				continue
 			}
 			seen[pair{from, to}] = true

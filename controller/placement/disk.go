@@ -191,6 +191,9 @@ func (w *work) shedLeaders(n *node) {
 		}
 		var best *node
 		for _, id := range p.Replicas[1:] {
+			if w.rank(p, id) > w.rank(p, n.ID) { // L6; the leader itself makes way once its disk is full
+				continue
+			}
 			if o := w.byID[id]; o != nil && o.takes && o.Disk.Pressure() == 0 && (best == nil || o.load[Leaders] < best.load[Leaders]) {
 				best = o
 			}

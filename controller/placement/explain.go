@@ -30,6 +30,10 @@ func (m Move) Reason() string {
 		return fmt.Sprintf("broker %d is low on disk space", m.Broker)
 	case CauseRack:
 		return fmt.Sprintf("the replica on broker %d shares its rack with another replica", m.Broker)
+	case CauseLeaderRack:
+		return "the order of the replicas follows sluice.leader.racks"
+	case CauseLeaderShare:
+		return fmt.Sprintf("broker %d has more than its share of the leaders under sluice.leader.racks", m.Broker)
 	}
 	return uneven(m.Broker, m.Measure, m.Value, m.Mean)
 }
@@ -117,6 +121,7 @@ func (r Refused) String() string {
 	add(r.TooBig, "would not improve the balance")
 	add(r.Worsens, "would unbalance another measure")
 	add(r.Racks, "would put replicas in the same rack")
+	add(r.LeaderRack, "would leave the rack that sluice.leader.racks prefers")
 	add(r.Space, "would leave too little disk space")
 	add(r.Busy, "are already being reassigned or have no leader")
 	if len(parts) == 0 {

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -53,12 +54,15 @@ type Request struct {
 	Have        [][]kafkaproto.NodeID // the partitions that the topic has
 	Count       int
 	Replication int // at least 1, at most the number of brokers
+	// LeaderRacks are the racks in which the leaders should be, the best first.
+	LeaderRacks []string
 }
 
 // Place chooses the replicas of new partitions, the preferred leader first. Each next replica goes
 // to the broker that is, in this order: the most available and not filling, in the rack with the fewest replicas of
 // the partition, with the fewest replicas of the topic, with the fewest replicas at all, with the
-// fewest bytes. The one with the fewest leaders leads.
+// fewest bytes. The one with the fewest leaders leads. With LeaderRacks, one replica goes to the best rack that has an
+// available broker, and the replicas are listed in the order of those racks.
 func Place(brokers []Broker, r Request) [][]kafkaproto.NodeID {
 	p := newPlacer(brokers, r)
 	made := make([][]kafkaproto.NodeID, r.Count)
@@ -89,6 +93,7 @@ type slot struct {
 	Broker
 	tierOf, turn int
 	rackOf       string
+	rank         int // of its rack in Request.LeaderRacks
 	topic, leads int // replicas and leaders of the topic at hand
 }
 
@@ -98,7 +103,7 @@ func newPlacer(brokers []Broker, r Request) *placer {
 	p := &placer{slots: make([]slot, len(brokers))}
 	all := compareDisks(brokers)
 	for n, b := range brokers {
-		p.slots[n] = slot{Broker: b, tierOf: b.tier(), rackOf: b.rack()}
+		p.slots[n] = slot{Broker: b, tierOf: b.tier(), rackOf: b.rack(), rank: RackRank(r.LeaderRacks, b.Rack)}
 		if pressure := all.pressure(b.Disk); pressure > 0 {
 			p.slots[n].tierOf = max(b.tier(), 1+pressure)
 		}
@@ -136,9 +141,11 @@ func (p *placer) slot(id kafkaproto.NodeID) *slot {
 // add chooses one more broker and counts the replica on it.
 func (p *placer) add(replicas []kafkaproto.NodeID) kafkaproto.NodeID {
 	var racks []string
+	reached := math.MaxInt // the best rank among the replicas
 	for _, id := range replicas {
 		if s := p.slot(id); s != nil {
 			racks = append(racks, s.rackOf)
+			reached = min(reached, s.rank)
 		}
 	}
 	inRack := func(s *slot) (n int) {
@@ -156,7 +163,7 @@ func (p *placer) add(replicas []kafkaproto.NodeID) kafkaproto.NodeID {
 		if slices.Contains(replicas, s.ID) {
 			continue
 		}
-		if rack := inRack(s); best == nil || before(s, best, rack, bestRack) {
+		if rack := inRack(s); best == nil || before(s, best, rack, bestRack, reached) {
 			best, bestRack = s, rack
 		}
 	}
@@ -165,12 +172,22 @@ func (p *placer) add(replicas []kafkaproto.NodeID) kafkaproto.NodeID {
 	return best.ID
 }
 
-func before(a, b *slot, rackA, rackB int) bool {
+func before(a, b *slot, rackA, rackB, reached int) bool {
 	return cmp.Or(
-		cmp.Compare(a.tierOf, b.tierOf), cmp.Compare(rackA, rackB), cmp.Compare(a.topic, b.topic),
+		cmp.Compare(a.tierOf, b.tierOf), cmp.Compare(rackA, rackB),
+		cmp.Compare(min(a.rank, reached), min(b.rank, reached)), cmp.Compare(a.topic, b.topic),
 		cmp.Compare(a.Replicas, b.Replicas), cmp.Compare(a.Bytes, b.Bytes),
 		cmp.Compare(a.turn, b.turn),
 	) < 0
+}
+
+// compareRacks orders brokers in differently ranked racks. One that is down would delay the first election, so it
+// loses here, and the balancer puts it first later.
+func compareRacks(a, b *slot) int {
+	if a.rank == b.rank {
+		return 0
+	}
+	return cmp.Or(cmp.Compare(a.tier(), b.tier()), cmp.Compare(a.rank, b.rank))
 }
 
 // lead brings the replica that shall lead to the front.
@@ -179,7 +196,7 @@ func (p *placer) lead(replicas []kafkaproto.NodeID) {
 	for n := 1; n < len(replicas); n++ {
 		a, b := p.slot(replicas[n]), p.slot(replicas[at])
 		if cmp.Or(
-			cmp.Compare(a.tierOf, b.tierOf), cmp.Compare(a.leads, b.leads),
+			compareRacks(a, b), cmp.Compare(a.tierOf, b.tierOf), cmp.Compare(a.leads, b.leads),
 			cmp.Compare(a.Leaders, b.Leaders),
 		) < 0 {
 			at = n
@@ -188,6 +205,7 @@ func (p *placer) lead(replicas []kafkaproto.NodeID) {
 	first := replicas[at]
 	copy(replicas[1:at+1], replicas[:at])
 	replicas[0] = first
+	slices.SortStableFunc(replicas[1:], func(a, b kafkaproto.NodeID) int { return cmp.Compare(p.slot(a).rank, p.slot(b).rank) })
 	s := p.slot(first)
 	s.leads++
 	s.Leaders++

@@ -29,6 +29,9 @@ type Partition struct {
 
 	Leader kafkaproto.NodeID   // -1: none
 	InSync []kafkaproto.NodeID // replicas that could lead without loss
+
+	// LeaderRacks are the racks in which the leader should be, the best first.
+	LeaderRacks []string
 }
 
 // Limits bound a plan.
@@ -81,6 +84,10 @@ const (
 	CauseRack                    // a rack has more of the partition's replicas than it must
 	CauseUneven                  // a broker has more, or less, of a measure than the others
 	CauseSpace                   // its broker's disk is nearly full
+	// CauseLeaderRack means that the replicas are not in the order of Partition.LeaderRacks.
+	CauseLeaderRack
+	// CauseLeaderShare means that a broker leads more partitions with LeaderRacks than an equally good one.
+	CauseLeaderShare
 )
 
 // Move is one partition's new replicas.
@@ -133,6 +140,8 @@ type Refused struct {
 	TooBig  int // the partition is larger than the difference, so that it would only change sides
 	Worsens int // another measure would leave its tolerance
 	Space   int // the destination would have too little free space
+	// LeaderRack counts the moves that would take a partition out of the best of its LeaderRacks.
+	LeaderRack int
 }
 
 // Evenness is how a measure is spread over the brokers that keep data.
@@ -153,7 +162,7 @@ type Plan struct {
 }
 
 // Next plans the next moves: it repairs what is lost, empties what is drained, relieves nearly full disks,
-// spreads over racks, and then evens out. A partition moves at most once in a plan.
+// spreads over racks, orders replicas by LeaderRacks, and then evens out. A partition moves at most once in a plan.
 func Next(c Cluster, l Limits) Plan {
 	w := newWork(c, l)
 	w.plan.Before = w.evenness()
@@ -161,9 +170,11 @@ func Next(c Cluster, l Limits) Plan {
 		w.evacuate()
 		w.shed()
 		w.spread()
+		w.orderByRacks()
 		w.settle()
 		if !w.waiting() {
 			w.balance()
+			w.shareLeaders()
 		}
 	} else if len(w.parts) > 0 {
 		w.hold(Held{Why: WhyNoBroker, Broker: -1, Partitions: len(w.parts)})

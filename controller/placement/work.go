@@ -26,6 +26,7 @@ type node struct {
 	load    load
 	on      []*part // with a replica here
 	surplus int64   // bytes to shed
+	pinned  int     // partitions with LeaderRacks that it is the preferred leader of
 }
 
 // part is a partition while a plan is made; Replicas is a copy.
@@ -41,8 +42,10 @@ func (p *part) still() bool { return !p.touched && !p.Moving && p.Leader >= 0 }
 func (p *part) load(leads bool) load {
 	v := load{Replicas: 1, Bytes: float64(p.Bytes), Rate: p.In}
 	if leads {
-		v[Leaders] = 1
 		v[Rate] += p.Out
+	}
+	if leads && !p.pinned() { // L6
+		v[Leaders] = 1
 	}
 	return v
 }
@@ -84,6 +87,7 @@ func newWork(c Cluster, l Limits) *work {
 	slices.SortFunc(w.nodes, func(a, b *node) int { return cmp.Compare(a.ID, b.ID) })
 	for _, p := range c.Partitions {
 		p.Replicas = slices.Clone(p.Replicas)
+		p.LeaderRacks = effectiveRacks(p.LeaderRacks, c.Brokers)
 		// A move to a broker that will not take it is planned anew, and one to a broker that is away holds
 		// nobody up.
 		p.Moving = p.Moving && !slices.ContainsFunc(p.Adding, func(id kafkaproto.NodeID) bool { return w.leaving(id) != 0 })
@@ -97,6 +101,7 @@ func newWork(c Cluster, l Limits) *work {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID.Partition, b.ID.Partition))
 	})
 	for _, p := range w.parts {
+		w.countPinned(p, 1)
 		for at, id := range p.Replicas {
 			v := p.load(at == 0)
 			for m := range v {
@@ -234,6 +239,7 @@ func (w *work) allow(ok bool, underWay int) bool {
 // put gives a partition its new replicas and adds the move to the plan. Copied is what new replicas
 // have to fetch.
 func (w *work) put(p *part, to []kafkaproto.NodeID, m Move) {
+	to = w.inRackOrder(p, to)
 	m.Partition, m.Topic, m.Version = p.ID, p.Topic, p.Version
 	m.From, m.To = slices.Clone(p.Replicas), slices.Clone(to)
 	for at, id := range p.Replicas {
@@ -256,7 +262,9 @@ func (w *work) put(p *part, to []kafkaproto.NodeID, m Move) {
 			m.Copy += p.Bytes
 		}
 	}
+	w.countPinned(p, -1)
 	p.Replicas, p.touched = to, true
+	w.countPinned(p, 1)
 	w.plan.Moves = append(w.plan.Moves, m)
 	if m.Copy > 0 || !sameSet(m.From, m.To) {
 		w.moves++

@@ -1,0 +1,210 @@
+package placement
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// RackRank returns the position of a rack among a topic's racks for leaders. All other racks share the position after the last.
+func RackRank(racks []string, rack string) int {
+	if at := slices.Index(racks, rack); at >= 0 {
+		return at
+	}
+	return len(racks)
+}
+
+// effectiveRacks returns nil if no broker is in any of the racks, so that a misspelled list leaves the balancing as it is.
+func effectiveRacks(racks []string, brokers []Broker) []string {
+	if len(racks) == 0 || !slices.ContainsFunc(brokers, func(b Broker) bool { return slices.Contains(racks, b.Rack) }) {
+		return nil
+	}
+	return racks
+}
+
+// pinned reports whether racks decide which replica leads (L6).
+func (p *part) pinned() bool { return len(p.LeaderRacks) > 0 }
+
+func (w *work) countPinned(p *part, change int) {
+	if !p.pinned() {
+		return
+	}
+	if n := w.byID[p.Replicas[0]]; n != nil {
+		n.pinned += change
+	}
+}
+
+// rank orders the brokers as leaders of p, lower first. A broker that is down keeps its rank until it is lost, so that an
+// outage changes no metadata.
+func (w *work) rank(p *part, id kafkaproto.NodeID) int {
+	switch {
+	case !p.pinned():
+		return 0
+	case w.leaving(id) != 0:
+		return math.MaxInt
+	}
+	return RackRank(p.LeaderRacks, w.byID[id].Rack)
+}
+
+func (w *work) bestRank(p *part, replicas []kafkaproto.NodeID) int {
+	best := math.MaxInt
+	for _, id := range replicas {
+		best = min(best, w.rank(p, id))
+	}
+	return best
+}
+
+// leavesBestRack reports whether p would be led from a worse rack after its replica has moved.
+func (w *work) leavesBestRack(p *part, from, to *node) bool {
+	return p.pinned() && w.bestRank(p, replaced(p.Replicas, from.ID, to.ID)) > w.bestRank(p, p.Replicas)
+}
+
+// inRackOrder sorts replicas by rank. If that changes the first one, the best broker with the fewest leaders takes its place.
+func (w *work) inRackOrder(p *part, replicas []kafkaproto.NodeID) []kafkaproto.NodeID {
+	if !p.pinned() {
+		return replicas
+	}
+
+	sorted := slices.Clone(replicas)
+	slices.SortStableFunc(sorted, func(a, b kafkaproto.NodeID) int { return cmp.Compare(w.rank(p, a), w.rank(p, b)) })
+	if sorted[0] == replicas[0] {
+		return sorted
+	}
+
+	leader := w.byID[sorted[0]] // it outranks another broker, so it is registered
+	for _, id := range sorted[1:] {
+		if n := w.byID[id]; w.rank(p, id) == w.rank(p, leader.ID) && w.takesLeaders(n) && n.pinned < leader.pinned {
+			leader = n
+		}
+	}
+	return ledBy(sorted, leader.ID)
+}
+
+// orderByRacks reorders the replicas that are not in the order of their racks. It copies nothing.
+func (w *work) orderByRacks() {
+	for _, p := range w.parts {
+		if !p.pinned() || !p.still() {
+			continue
+		}
+
+		to := w.inRackOrder(p, p.Replicas)
+		if slices.Equal(to, p.Replicas) {
+			continue
+		}
+		if !w.fitsReorders(1) {
+			return
+		}
+		w.put(p, to, Move{Cause: CauseLeaderRack, Broker: p.Replicas[0]})
+	}
+}
+
+// shareLeaders evens out the leaders of pinned partitions between equally good brokers, once nothing else is left to do.
+// Each step lowers the sum of the squares of node.pinned and worsens no measure, so it ends.
+func (w *work) shareLeaders() {
+	if len(w.plan.Moves) > 0 {
+		return
+	}
+
+	for _, step := range []func(from, to *node) bool{w.passLeader, w.moveLeader} {
+		for !w.limited {
+			if !w.shareOnce(step) {
+				break
+			}
+		}
+		if len(w.plan.Moves) > 0 { // copy only if no reordering helps
+			return
+		}
+	}
+}
+
+// shareOnce tries a step on the pairs of brokers whose leaders differ too much, the most loaded first, until one succeeds.
+func (w *work) shareOnce(step func(from, to *node) bool) bool {
+	nodes := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return !n.takes })
+	slices.SortStableFunc(nodes, func(a, b *node) int { return cmp.Compare(a.pinned, b.pinned) })
+
+	for _, from := range slices.Backward(nodes) {
+		slack := max(1, w.limits.Tolerance*float64(from.pinned))
+		for _, to := range nodes {
+			if float64(from.pinned-to.pinned) > slack && w.takesLeaders(to) && step(from, to) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (p *part) pinnedTo(n *node) bool { return p.pinned() && p.Replicas[0] == n.ID }
+
+// passLeader makes an equally good replica the preferred leader of one partition.
+func (w *work) passLeader(from, to *node) bool {
+	for _, p := range from.on {
+		if !p.pinnedTo(from) || !p.still() || !slices.Contains(p.Replicas, to.ID) || w.rank(p, to.ID) != w.rank(p, from.ID) {
+			continue
+		}
+		if w.fitsReorders(1) {
+			w.put(p, ledBy(p.Replicas, to.ID), Move{Cause: CauseLeaderShare, Broker: from.ID})
+		}
+		return true
+	}
+	return false
+}
+
+// moveLeader moves one leading replica within its rack. It is needed where a partition has one replica in each rack. If the
+// move alone would worsen a measure, a replica of about the same size comes back.
+func (w *work) moveLeader(from, to *node) bool {
+	if from.rackOf != to.rackOf {
+		return false
+	}
+
+	floor := w.disks.floor(balanceAbove)
+	back := slices.DeleteFunc(slices.Clone(to.on), func(q *part) bool {
+		return q.pinnedTo(to) || !q.still() || slices.Contains(q.Replicas, from.ID) || !from.holds(q, floor)
+	})
+	slices.SortStableFunc(back, func(a, b *part) int { return cmp.Compare(a.Bytes, b.Bytes) })
+
+	for _, p := range from.on {
+		if !p.pinnedTo(from) || !p.still() || slices.Contains(p.Replicas, to.ID) || !to.holds(p, floor) {
+			continue
+		}
+
+		x, ok := w.harmless(exchange{from: from, to: to, p: p}, back)
+		if !ok {
+			continue
+		}
+		w.carry(x, Move{Cause: CauseLeaderShare, Broker: from.ID})
+		return true
+	}
+	return false
+}
+
+// unbalances reports whether two brokers together would be further out of tolerance in any measure (L2). Unlike worsens, it lets
+// one of them get worse: the brokers of a larger rack are all below the mean, and must still be able to share their load.
+func (w *work) unbalances(from, to *node, v load) bool {
+	for m := range Rate {
+		before := math.Hypot(w.excess(m, from.load[m]), w.excess(m, to.load[m]))
+		after := math.Hypot(w.excess(m, from.load[m]-v[m]), w.excess(m, to.load[m]+v[m]))
+		if after > before {
+			return true
+		}
+	}
+	return false
+}
+
+// harmless returns x if it worsens no measure, or else x with one of back in return. back is sorted by size.
+func (w *work) harmless(x exchange, back []*part) (exchange, bool) {
+	v := x.p.load(true)
+	if !w.unbalances(x.from, x.to, v) {
+		return x, true
+	}
+
+	at, _ := slices.BinarySearchFunc(back, x.p.Bytes, func(q *part, size int64) int { return cmp.Compare(q.Bytes, size) })
+	for _, q := range back[max(0, at-near):min(len(back), at+near)] {
+		if !w.unbalances(x.from, x.to, v.minus(q.load(q.Replicas[0] == x.to.ID))) {
+			x.q = q
+			return x, true
+		}
+	}
+	return x, false
+}
