@@ -1,42 +1,94 @@
 package engine
 
-import "github.com/sluicelog/sluice/replica/group"
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/group"
+)
 
 // returnTicks is how long a broker leads in the place of the preferred one at least: who has just handed
 // over because he stops is not given the lead back, and a broker that comes and goes takes nothing along.
 const returnTicks = 100
 
-// preferred is the replica that is to lead, when it is another one and could: 0 else. The caller holds mu
-// and leads.
-func (r *replicated) preferred() uint64 {
+// ahead returns the replicas to which this leader should yield. Leadership only moves towards the front of the list in
+// the metadata, so brokers that disagree about Spec.Ranked cannot pass it back and forth. The caller holds mu and leads.
+func (r *replicated) ahead() []Replica {
 	if r.managed || len(r.target) == 0 || r.e.keepsLeaders.Load() {
-		return 0
+		return nil
 	}
-	first := r.target[0]
-	if first.ID == r.self || first.Learner || r.unfit[first.ID] || !r.e.lives(first.Node) || !r.hasRoom(first.Node) {
-		return 0
+	if !r.ranked.Load() {
+		return r.target[:1]
 	}
-	return first.ID
+	if at := slices.IndexFunc(r.target, func(m Replica) bool { return m.ID == r.self }); at >= 0 {
+		return r.target[:at]
+	}
+	return r.target
+}
+
+// couldLead reports whether another replica could take over once it has caught up.
+func (r *replicated) couldLead(m Replica) bool {
+	return m.ID != r.self && !m.Learner && !r.unfit[m.ID] && r.e.lives(m.Node) && r.hasRoom(m.Node)
+}
+
+// yields reports whether a replica that is to lead instead of this one could. The caller holds mu and leads.
+func (r *replicated) yields() bool { return slices.ContainsFunc(r.ahead(), r.couldLead) }
+
+// firstReady returns the first of the replicas that can take over now, or 0. The caller holds mu and leads.
+func (r *replicated) firstReady(replicas []Replica) uint64 {
+	for _, m := range replicas {
+		// When a whole rack shuts down, its brokers must not pass leadership to each other.
+		stopping := r.ranked.Load() && r.e.isStopping(m.Node)
+		if stopping || !r.couldLead(m) {
+			continue
+		}
+
+		ready := false
+		r.g.Progress(func(id uint64, p group.Progress) {
+			ready = ready || (id == m.ID && !p.Learner && r.isNear(id, &p))
+		})
+		if ready {
+			return m.ID
+		}
+	}
+	return 0
 }
 
 // giveBack hands the lead back to the preferred replica, once that has everything (auto.leader.rebalance).
 func (r *replicated) giveBack() {
-	to := r.preferred()
-	if to == 0 || !r.reported || r.ticks-r.ledSince < returnTicks {
+	if !r.reported || r.ticks-r.ledSince < returnTicks {
 		return
 	}
-	r.g.Progress(func(id uint64, p group.Progress) {
-		if id == to && !p.Learner && r.isNear(id, &p) {
-			r.ledSince = r.ticks // asked for once; raft gives it up after an election timeout
-			r.e.inTurn(r, func(g *group.Group) bool {
-				if !g.Role().Leading || r.preferred() != to {
-					return false
-				}
-				g.TransferLeader(to)
-				return true
-			})
+	to := r.firstReady(r.ahead())
+	if to == 0 {
+		return
+	}
+
+	r.ledSince = r.ticks // asked for once; raft gives it up after an election timeout
+	r.e.inTurn(r, func(g *group.Group) bool {
+		stillWanted := func(m Replica) bool { return m.ID == to && r.couldLead(m) }
+		if !g.Role().Leading || !slices.ContainsFunc(r.ahead(), stillWanted) {
+			return false
 		}
+		g.TransferLeader(to)
+		return true
 	})
+}
+
+// SetRanked changes Spec.Ranked of an open partition.
+func (p *Partition) SetRanked(ranked bool) {
+	if r := p.rep.Load(); r != nil && r.ranked.Swap(ranked) != ranked {
+		r.do(func(*group.Group) {}) // a quiescent leader may have to yield now
+	}
+}
+
+// wakeRanked wakes the ranked partitions that this broker leads and that have a voter on another, which can lead again.
+func (e *Engine) wakeRanked(n kafkaproto.NodeID) {
+	for _, p := range e.All() {
+		if r := p.rep.Load(); r != nil && r.ranked.Load() && r.lead.Load().Leading && slices.Contains(*r.voters.Load(), n) {
+			r.do(func(*group.Group) {})
+		}
+	}
 }
 
 // SetLeaderRebalance says whether preferred replicas are given the lead back by themselves

@@ -260,7 +260,7 @@ func (r *replicated) mayRest() bool {
 		node, ok := r.nodes[role.Leader]
 		return ok && r.e.leadsStill(r.p.id, node, kafkaproto.LeaderEpoch(role.Term))
 	}
-	if !role.Ready || !r.reported || r.preferred() != 0 || r.g.Transferring() { // only ticks end a failed transfer
+	if !role.Ready || !r.reported || r.yields() || r.g.Transferring() { // only ticks end a failed transfer
 		return false
 	}
 	all := true

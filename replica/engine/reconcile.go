@@ -22,6 +22,9 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 	r.reassignment.Store(reassignmentOf(s))
 	r.setDetour(s.Detour)
 	changed = r.failover.update(s.Failover, r.self)
+	if r.ranked.Swap(s.Ranked) != s.Ranked {
+		changed = true
+	}
 	for id := range r.nodes { // a damaged one's place was given to another; raft may count it still
 		if slices.Contains(s.Lost, id) || !slices.ContainsFunc(s.Replicas, func(m Replica) bool { return m.ID == id }) {
 			delete(r.nodes, id)
@@ -158,8 +161,14 @@ func (r *replicated) caughtUp(ids []uint64) bool {
 }
 
 // successor is the voter of the target that has most, and of those the preferred one; one whose disk has room comes
-// first, when it has nearly everything.
+// first, when it has nearly everything. Among ranked replicas that have both, the order alone decides.
 func (r *replicated) successor() uint64 {
+	if r.ranked.Load() {
+		if id := r.firstReady(r.target); id != 0 {
+			return id
+		}
+	}
+
 	best, at, most, room := uint64(0), 0, uint64(0), false
 	r.g.Progress(func(id uint64, p group.Progress) {
 		i := slices.IndexFunc(r.target, func(m Replica) bool { return m.ID == id && !m.Learner })

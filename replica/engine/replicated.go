@@ -59,6 +59,7 @@ type replicated struct {
 
 	reassignment atomic.Pointer[reassignment] // nil in a managed group
 	resigned     atomic.Bool                  // lead was changed while the group was blocked
+	ranked       atomic.Bool                  // Spec.Ranked
 	syncCanWait  atomic.Bool                  // Synced needs no round of its own (E18); take resets it under the inbox's lock
 
 	in struct {

@@ -12,11 +12,16 @@ func (e *Engine) Full() bool { return e.store.LowOnSpace() }
 // BrokerFull tells the same of another broker.
 func (e *Engine) BrokerFull(n kafkaproto.NodeID, full bool) {
 	e.quiet.mu.Lock()
-	defer e.quiet.mu.Unlock()
 	if e.quiet.full == nil {
 		e.quiet.full = make(map[kafkaproto.NodeID]bool)
 	}
+	freed := e.quiet.full[n] && !full
 	e.quiet.full[n] = full
+	e.quiet.mu.Unlock()
+
+	if freed {
+		e.wakeRanked(n)
+	}
 }
 
 func (e *Engine) isFull(n kafkaproto.NodeID) bool {

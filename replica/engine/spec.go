@@ -29,6 +29,8 @@ type Spec struct {
 	MinInSync int32
 	// Failover is set for a partition with two replicas.
 	Failover Failover
+	// Ranked means that all of Replicas are in the order in which they should lead, not only the first.
+	Ranked bool
 	// Detour sends appends by the link of Engine.SetDetour where possible. A managed group ignores it.
 	Detour bool
 }
