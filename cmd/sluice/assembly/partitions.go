@@ -103,6 +103,7 @@ func (s *partitionSet) configure(t *meta.Topic, same []bool) (local []engine.Spe
 	}
 	b := s.b
 	settings := t.Settings(b.o.Config)
+	ranked := len(s.img.LeaderRacks(t.Config, b.o.Config.Static())) > 0
 	for i := range t.Partitions {
 		id := kafkaproto.PartitionID{Topic: t.ID, Partition: int32(i)}
 		p := b.Engine.ByID(id)
@@ -113,7 +114,7 @@ func (s *partitionSet) configure(t *meta.Topic, same []bool) (local []engine.Spe
 		spec := engine.Spec{
 			ID: id, TP: kafkaproto.TopicPartition{Topic: t.Name, Partition: int32(i)},
 			Config: settings.StoreConfig(id), MinInSync: int32(settings.MinInsync), Failover: s.failoverOf(t, int32(i)),
-			Detour: settings.ThroughBucket,
+			Detour: settings.ThroughBucket, Ranked: ranked,
 		}
 		if s.img.Mirrored(t.Name) != nil { // the log start follows the source, so a stopped mirror keeps its records
 			spec.Config.Mirrored, spec.Config.RetentionAge, spec.Config.RetentionBytes = true, 0, 0
@@ -129,6 +130,7 @@ func (s *partitionSet) configure(t *meta.Topic, same []bool) (local []engine.Spe
 			p.SetConfig(spec.Config)
 			p.SetMinInSync(spec.MinInSync)
 			p.SetFailover(spec.Failover)
+			p.SetRanked(spec.Ranked)
 			b.Tiering().Track(p)
 		}
 		if p == nil || b.peers != nil { // in a cluster the spec also updates the replicas of an open partition

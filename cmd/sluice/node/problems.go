@@ -105,6 +105,7 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 	if img.Restoring() {
 		return append(all, restoreRunning)
 	}
+	all = append(all, n.leaderRackProblems(img)...)
 	if img.SettingsUnconfirmed() {
 		all = append(all, ext.Unconfirmed)
 	}

@@ -66,6 +66,12 @@ var sections = []struct {
 		{Name: "quorum_in_one_rack", Severity: Warning, Readers: Public, Page: "operate/deploy",
 			Cause:  "The loss of one rack would end the controller quorum.",
 			Remedy: "Run nodes with the controller role in three racks."},
+		{Name: "leader_rack_unknown", Severity: Warning, Readers: Clients, Page: "operate/zones",
+			Cause:  "`sluice.leader.racks` lists a rack that no broker has.",
+			Remedy: "Correct the list, or `broker.rack`."},
+		{Name: "leader_racks_unmet", Severity: Warning, Readers: Public, Page: "operate/zones",
+			Cause:  "Leaders do not follow `sluice.leader.racks` yet, or a setting or the feature level prevents it.",
+			Remedy: "Wait, or run the command that the warning names."},
 	}},
 	{"Producers and consumers", []Kind{
 		{Name: "disk_stalled", Severity: Error, Readers: Public, Page: "operate/troubleshoot",

@@ -91,7 +91,8 @@ func overridesFor(described []kmsg.DescribeConfigsResponseResourceConfig, defaul
 	for name, c := range all {
 		key, known := config.TopicKey(name)
 		explicit := c.Source == kmsg.ConfigSourceDynamicTopicConfig
-		if known && (key.Inert || config.IsTieringKey(name)) || !explicit && !all.follows(name, defaults[name]) {
+		local := config.IsTieringKey(name) || name == config.LeaderRacksKey // this cluster has its own bucket and racks
+		if known && (key.Inert || local) || !explicit && !all.follows(name, defaults[name]) {
 			continue
 		}
 		switch value, err := config.CanonicalTopic(name, *c.Value); {

@@ -37,6 +37,8 @@ func TestTopicSettingsFollow(t *testing.T) {
 		"max.decompressed.message.bytes~9":                               "map[max.decompressed.message.bytes:9] []",
 		minInSync + "~1":                                                 "map[] []",
 		minInSync + "~3":                                                 "map[min.insync.replicas:3] []",
+		"sluice.leader.racks=a,b":                                        "map[] []",
+		"sluice.leader.racks~a":                                          "map[] []",
 		"retention.ms~5":                                                 "map[retention.ms:5] []",
 		"retention.ms~5 retention.policy=acked":                          "map[retention.policy:acked] []",
 		"retention.ms=5 retention.policy=acked":                          "map[retention.ms:5 retention.policy:acked] []",

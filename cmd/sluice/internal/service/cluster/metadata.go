@@ -120,7 +120,7 @@ func topicSettings(ctx context.Context, b *kgo.Broker, topics []kmsg.MetadataRes
 		if len(t.Partitions) > 0 {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: text(t.Topic),
-				ConfigNames: []string{"min.insync.replicas", config.ViewSource, ackedGroupsKey},
+				ConfigNames: []string{"min.insync.replicas", config.ViewSource, ackedGroupsKey, config.LeaderRacksKey},
 			})
 		}
 	}
@@ -140,6 +140,7 @@ func topicSettings(ctx context.Context, b *kgo.Broker, topics []kmsg.MetadataRes
 func (v *View) addTopicSettings(settings []kmsg.DescribeConfigsResponseResource) error {
 	v.ackedGroups = make(map[string][]string)
 	minISR, views := make(map[string]int), make(map[string]bool)
+	racks := make(map[string][]string)
 	for _, r := range settings {
 		if r.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			v.DeniedTopics = append(v.DeniedTopics, r.ResourceName)
@@ -155,6 +156,8 @@ func (v *View) addTopicSettings(settings []kmsg.DescribeConfigsResponseResource)
 				views[r.ResourceName] = true
 			case s.Name == ackedGroupsKey:
 				v.ackedGroups[r.ResourceName] = strings.Split(value, ",")
+			case s.Name == config.LeaderRacksKey:
+				racks[r.ResourceName] = strings.Split(value, ",")
 			default:
 				minISR[r.ResourceName], _ = strconv.Atoi(value) // The broker has validated it.
 			}
@@ -163,6 +166,7 @@ func (v *View) addTopicSettings(settings []kmsg.DescribeConfigsResponseResource)
 	v.Partitions = slices.DeleteFunc(v.Partitions, func(p Partition) bool { return views[p.Topic] })
 	for i := range v.Partitions {
 		v.Partitions[i].minISR = max(1, minISR[v.Partitions[i].Topic])
+		v.Partitions[i].LeaderRacks = racks[v.Partitions[i].Topic]
 	}
 	return nil
 }

@@ -107,6 +107,8 @@ type Partition struct {
 	Leader  int32 // -1 if there is none
 	// Replicas includes both the old and the new replicas during a reassignment.
 	Replicas, InSync []int32
+	// LeaderRacks is the topic's sluice.leader.racks.
+	LeaderRacks []string
 
 	adding, removing []int32
 	minISR           int

@@ -6,12 +6,15 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // Inspect returns a view that is complete enough for a plan, which depends on min.insync.replicas and must omit views.
@@ -20,7 +23,35 @@ func Inspect(ctx context.Context, c *service.Client) (*cluster.View, error) {
 	if err == nil && len(v.DeniedTopics) > 0 {
 		err = service.Explain("settings of "+v.DeniedTopics[0], kerr.TopicAuthorizationFailed, "")
 	}
+	if err == nil {
+		err = dropInactiveRacks(ctx, v)
+	}
 	return v, err
+}
+
+// dropInactiveRacks clears a static default of sluice.leader.racks below feature level 10, where the controller ignores it.
+func dropInactiveRacks(ctx context.Context, v *cluster.View) error {
+	ranked := v.Where(func(p *cluster.Partition) bool { return len(p.LeaderRacks) > 0 })
+	if len(ranked) == 0 {
+		return nil
+	}
+
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "sluice", "1"
+	resp, err := retry.Value(ctx, func() (*kmsg.ApiVersionsResponse, error) { return req.RequestWith(ctx, v.Source) })
+	if err != nil {
+		return service.Explain("read the feature level", err, "")
+	}
+
+	for _, f := range resp.FinalizedFeatures {
+		if f.Name == feature.Name && feature.Level(f.MaxVersionLevel) >= feature.Level10 {
+			return nil
+		}
+	}
+	for _, p := range ranked {
+		p.LeaderRacks = nil
+	}
+	return nil
 }
 
 // Plan is the balancer's next step.
@@ -63,6 +94,7 @@ func Resize(v *cluster.View, sizes Sizes, topic string, n int) ([]Move, error) {
 	brokers, r := loads(v, sizes), placement.Request{Topic: topic, Replication: n}
 	partitions := v.Where(func(p *cluster.Partition) bool { return p.Topic == topic })
 	for _, p := range partitions {
+		r.LeaderRacks = p.LeaderRacks
 		r.Have = append(r.Have, convert[kafkaproto.NodeID](p.Target()))
 	}
 	var all []Move
@@ -100,6 +132,7 @@ func placementOf(v *cluster.View, sizes Sizes, draining []int32) placement.Clust
 			ID:    kafkaproto.PartitionID{Topic: p.TopicID, Partition: p.Number},
 			Topic: p.Topic, Replicas: convert[kafkaproto.NodeID](target), Moving: p.Moving(), Bytes: sizes[service.Partition(p.Name)],
 			Leader: kafkaproto.NodeID(leader), InSync: convert[kafkaproto.NodeID](p.InSync), Removing: convert[kafkaproto.NodeID](leaving),
+			LeaderRacks: p.LeaderRacks,
 		})
 	}
 	return out
