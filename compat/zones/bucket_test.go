@@ -277,26 +277,24 @@ func TestRollingRestartTakesNoLongerThroughTheBucket(t *testing.T) {
 	inCloud(t, func(c cloud) {
 		c.Sluice("topic create t -p 3")
 		s := c.stream("t", recordSize, true)
-		restart := func() (took time.Duration) {
+		restart := func() (longest time.Duration) {
 			for n := 1; n <= len(c.Brokers); n++ {
 				time.Sleep(12 * time.Second) // Leadership returns, and the broker gets its lease.
 				began := time.Now()
 				c.Stop(n)
-				t1 := time.Since(began)
 				c.Start(n)
-				t2 := time.Since(began)
 				c.Healthy()
-				c.T.Log("TEMP", t1, t2, time.Since(began))
-				took += time.Since(began)
+				longest = max(longest, time.Since(began))
 			}
-			return took
+			return longest
 		}
 
 		direct := restart()
 		c.Sluice("topic alter t -c " + throughBucket)
-		// Each of the nine steps polls, and may need one more attempt.
-		if took := restart(); took > direct+1500*time.Millisecond {
-			c.T.Errorf("the restarts took %v, and %v with direct replication", took, direct)
+		// A shutdown waits 200 ms more if it has answered a producer meanwhile, and each of the three steps polls. A wait for
+		// the bucket's deadline would add 1.5 s.
+		if took := restart(); took > direct+time.Second {
+			c.T.Errorf("the longest restart took %v, and %v with direct replication", took, direct)
 		}
 		c.awaitSaving(recordSize)
 		s.verify()
