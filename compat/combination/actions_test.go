@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // action is something that an operator does, or that happens to a cluster. It leaves all brokers running.
@@ -55,7 +57,11 @@ func (w *world) somePartition(t topic) partition {
 // move reassigns a partition of each topic. The next action may meet the reassignments in progress.
 func (w *world) move() {
 	for _, t := range w.topics {
-		w.do(fmt.Sprintf("partition move %s/%d --to %s", t.name, w.somePartition(t).number, commas(w.brokers()[:t.replicas])))
+		p, to := w.somePartition(t), w.brokers()[:t.replicas]
+		if t.settings[config.LeaderRacksKey] != unset {
+			slices.Sort(to) // the order of their racks
+		}
+		w.do(fmt.Sprintf("partition move %s/%d --to %s", t.name, p.number, commas(to)))
 	}
 }
 

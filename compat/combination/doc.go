@@ -7,8 +7,9 @@
 //	last:   the same with a mirror; the offline action promotes it, and audits a restore of the primary
 //	end:    on the former standby, load ─▶ the queues drain ─▶ audit ─▶ restore under load ─▶ audit ─▶ load ─▶ audit
 //
-// Each cluster has a directory as its object storage, and the standby has a dedicated controller. The audit after an
-// offline action waits until the tiered topics have left the disks. A restore must bring back the exported settings, and
+// Each cluster has a directory as its object storage. The primary has a rack for each broker, and the standby a dedicated controller.
+// The audit after an offline action waits until the tiered topics have left the disks.
+// A restore must bring back the exported settings, and
 // every record below the ends that it prints.
 //
 // A user whose only permissions are those of a group in an OAuth token creates the views and the mirror.

@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"regexp"
 	"slices"
 	"time"
 
@@ -34,11 +35,14 @@ func (w *world) startMirror(brokers int) {
 	member.Sluice("mirror create standby --from " + w.Servers())
 }
 
+var tookTheBucket = regexp.MustCompile(`sluice_replication_path_bytes_total\{path="bucket"\} [1-9]`)
+
 // stall stops the producers, consumers and queues, and with them the mirror, until health names each topic on both clusters.
 // The standby's store fails at the same time.
 func (w *world) stall() {
 	w.Healthy()
 	w.standby.NoProblems()
+	w.Poll("replication through the bucket", func() bool { return tookTheBucket.MatchString(w.GetAll("/metrics")) })
 	w.standby.store.Fail()
 	w.awaitWrites(10)
 	down := w.brokers()[1:]

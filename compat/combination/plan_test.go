@@ -70,6 +70,8 @@ var topicSettings = []setting{
 	{"max.decompressed.message.bytes", []string{"4096", unset}, nil},
 	{"min.insync.replicas", []string{"2", "1", unset}, nil},
 	{"sluice.two.replica.failover", []string{"true", "false", unset}, nil},
+	{config.LeaderRacksKey, []string{"zone-1,zone-2", "zone-1,zone-2", unset, unset, unset}, nil},
+	{config.ReplicationPathKey, []string{"bucket", "bucket", "bucket", "direct", unset, unset, unset}, nil},
 	{"sluice.durability", []string{"relaxed", "strict", unset}, nil},
 	{"flush.messages", []string{"1", "10", unset}, is("sluice.durability", "relaxed")},
 	{"flush.ms", []string{"200", unset}, is("sluice.durability", "relaxed")},

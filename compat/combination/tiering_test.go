@@ -84,10 +84,11 @@ func (w *world) auditBucket() []violation {
 func (w *world) restore(brokers int, idle bool) *world {
 	w.log("action: restore to %d brokers", brokers)
 	r := &world{
-		Site: site.StartWithRegistry(w.T, brokers, w.brokerSettings...), plan: w.plan, objectStorage: w.objectStorage,
+		Site: zonedSite(w.T, brokers, w.objectStorage), plan: w.plan, objectStorage: w.objectStorage,
 		rng: w.rng, clientSeeds: w.clientSeeds, log: w.log, schemaID: w.schemaID, seen: map[string]*queueHistory{},
 	}
 	r.Timeout = w.Timeout
+	r.Start()
 	r.Healthy()
 	uploaded := w.awaitUploads(r.Site)
 	var report restore.Report

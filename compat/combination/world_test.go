@@ -61,11 +61,20 @@ func logTo(t testing.TB) func(format string, args ...any) {
 	}
 }
 
+// zonedSite returns brokers that have not started, each in the rack of its number.
+func zonedSite(t testing.TB, brokers int, storage objectStorage) *site.Site {
+	s := site.New(t, brokers, cluster.Options{Overrides: storage.brokerSettings, Registry: true})
+	for i, b := range s.Brokers {
+		b.Override(fmt.Sprint("broker.rack=zone-", i+1))
+	}
+	return s
+}
+
 // newWorld starts brokers and creates what the seed draws.
 func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
 	log, storage := logTo(t), newObjectStorage(t, aclSettings(t)...)
 	w := &world{
-		Site: site.New(t, brokers, cluster.Options{Overrides: storage.brokerSettings, Registry: true}), plan: p, objectStorage: storage,
+		Site: zonedSite(t, brokers, storage), plan: p, objectStorage: storage,
 		rng: stream(seed, "actions"), clientSeeds: stream(seed, "clients"),
 		ledger: newLedger(), seen: map[string]*queueHistory{}, log: log,
 	}
