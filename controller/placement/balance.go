@@ -208,7 +208,7 @@ func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
 		refused.Worsens++
 	case !w.racksAllow(x.p, x.from, x.to) || x.q != nil && !w.racksAllow(x.q, x.to, x.from):
 		refused.Racks++
-	case w.leavesBestRack(x.p, x.from, x.to) || (x.q != nil && w.leavesBestRack(x.q, x.to, x.from)):
+	case w.leavesListedRack(x.p, x.from, x.to) || (x.q != nil && w.leavesListedRack(x.q, x.to, x.from)):
 		refused.LeaderRack++
 	default:
 		*best = x

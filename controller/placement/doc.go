@@ -36,7 +36,8 @@
 //	L5  Replicas leave a disk below one watermark, and no optional move takes a disk below that watermark
 //	    while another is clearly emptier. So shedding ends, and balancing does not start it again.
 //	L6  The replicas of a partition with LeaderRacks are listed in the order of those racks, leaving brokers last. Every
-//	    move keeps that order, and none for balance takes the last replica out of the best rack. Such a partition does not
+//	    move keeps that order, and none for balance takes the last replica out of a listed rack. A listed rack that has none
+//	    gets one, the best first. Such a partition does not
 //	    count in the measure Leaders. Its leaders are evened out last, between equally good brokers, by moves that
 //	    worsen no measure. So the racks and the balance never undo each other.
 //

@@ -31,7 +31,7 @@ func (m Move) Reason() string {
 	case CauseRack:
 		return fmt.Sprintf("the replica on broker %d shares its rack with another replica", m.Broker)
 	case CauseLeaderRack:
-		return "the order of the replicas follows sluice.leader.racks"
+		return "the replicas follow sluice.leader.racks"
 	case CauseLeaderShare:
 		return fmt.Sprintf("broker %d has more than its share of the leaders under sluice.leader.racks", m.Broker)
 	}

@@ -48,17 +48,60 @@ func (w *work) rank(p *part, id kafkaproto.NodeID) int {
 	return RackRank(p.LeaderRacks, w.byID[id].Rack)
 }
 
-func (w *work) bestRank(p *part, replicas []kafkaproto.NodeID) int {
-	best := math.MaxInt
-	for _, id := range replicas {
-		best = min(best, w.rank(p, id))
+// reach lists the ranks of the racks that have a replica, in the order in which they would lead. A second replica in a rack
+// counts as one in an unlisted rack. A lower reach is better. It is nil unless p is pinned.
+func (w *work) reach(p *part, replicas []kafkaproto.NodeID) (ranks []int) {
+	if !p.pinned() {
+		return nil
 	}
-	return best
+
+	for _, id := range replicas {
+		rank := w.rank(p, id)
+		if slices.Contains(ranks, rank) {
+			rank = max(rank, len(p.LeaderRacks))
+		}
+		ranks = append(ranks, rank)
+	}
+	slices.Sort(ranks)
+	return ranks
 }
 
-// leavesBestRack reports whether p would be led from a worse rack after its replica has moved.
-func (w *work) leavesBestRack(p *part, from, to *node) bool {
-	return p.pinned() && w.bestRank(p, replaced(p.Replicas, from.ID, to.ID)) > w.bestRank(p, p.Replicas)
+// leavesListedRack reports whether p would have a worse reach after its replica has moved.
+func (w *work) leavesListedRack(p *part, from, to *node) bool {
+	return p.pinned() && slices.Compare(w.reach(p, replaced(p.Replicas, from.ID, to.ID)), w.reach(p, p.Replicas)) > 0
+}
+
+// gather moves a replica into a listed rack that lacks one, as after a drain or a long outage of that rack. It never makes
+// more replicas share a rack, and fills no disk as far as shed would empty it (L5).
+func (w *work) gather() {
+	floor := w.disks.floor(balanceAbove)
+	for _, p := range w.parts {
+		if !p.pinned() || !p.still() {
+			continue
+		}
+
+		var best []kafkaproto.NodeID
+		var from kafkaproto.NodeID
+		reach := w.reach(p, p.Replicas)
+		for at, id := range slices.Backward(p.Replicas) {
+			n := w.replacement(p, p.Replicas, at, func(n *node) bool { return w.takesLeaders(n) && n.holds(p, floor) })
+			if n == nil {
+				continue
+			}
+			next := replaced(p.Replicas, id, n.ID)
+			if r := w.reach(p, next); w.shared(next) <= w.shared(p.Replicas) && slices.Compare(r, reach) < 0 {
+				best, from, reach = next, id, r
+			}
+		}
+
+		if best == nil {
+			continue
+		}
+		if !w.fits(1, p.Bytes) {
+			return
+		}
+		w.put(p, best, Move{Cause: CauseLeaderRack, Broker: from})
+	}
 }
 
 // inRackOrder sorts replicas by rank. If that changes the first one, the best broker with the fewest leaders takes its place.

@@ -204,3 +204,48 @@ func TestLeaderRacksOfManyPartitions(t *testing.T) {
 		t.Errorf("the leaders are %s", got)
 	}
 }
+
+func TestReplicasReturnToTheListedRacks(t *testing.T) {
+	c := Cluster{Brokers: rackedBrokers("a", "b", "c")}
+	addPlaced(&c, Request{Topic: "t", Count: 12, Replication: 2, LeaderRacks: []string{"a", "b"}})
+	require := func(when string, want ids) {
+		fixedPoint(t, &c, testLimits())
+		for _, p := range c.Partitions {
+			if !slices.Equal(p.Replicas, want) {
+				t.Fatalf("%s, partition %d is on %v, want %v", when, p.ID.Partition, p.Replicas, want)
+			}
+		}
+	}
+
+	if plan := Next(c, testLimits()); len(plan.Moves) > 0 {
+		t.Errorf("a new topic has the moves %+v", plan.Moves)
+	}
+	require("at first", ids{1, 2})
+	c.Brokers[0].Draining = true
+	require("during a drain", ids{2, 3})
+	c.Brokers[0].Draining = false
+	require("after it", ids{1, 2})
+}
+
+func TestShrinkKeepsTheListedRacks(t *testing.T) {
+	all := ids{1, 3, 2}
+	if got := Shrink(rackedBrokers("a", "b", "c"), all, all, Request{Replication: 2, LeaderRacks: []string{"a", "b"}}); !slices.Equal(got, ids{1, 2}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+// The controller lists a lost broker last, and a client must not undo that.
+func TestClientLeavesTheOrderAloneDuringAnOutage(t *testing.T) {
+	c := Cluster{Brokers: rackedBrokers("a", "b", "c")}
+	addPlaced(&c, Request{Topic: "t", Count: 3, Replication: 3})
+	for n := range c.Partitions {
+		c.Partitions[n].LeaderRacks = []string{"a"}
+	}
+
+	c.Brokers[0].Fenced = true
+	l := testLimits()
+	l.AwayUnknown = true
+	if plan := Next(c, l); len(plan.Moves) > 0 || plan.Held[0].Why != WhyAway {
+		t.Errorf("the plan is %+v", plan)
+	}
+}

@@ -2,7 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -61,8 +60,8 @@ type Request struct {
 // Place chooses the replicas of new partitions, the preferred leader first. Each next replica goes
 // to the broker that is, in this order: the most available and not filling, in the rack with the fewest replicas of
 // the partition, with the fewest replicas of the topic, with the fewest replicas at all, with the
-// fewest bytes. The one with the fewest leaders leads. With LeaderRacks, one replica goes to the best rack that has an
-// available broker, and the replicas are listed in the order of those racks.
+// fewest bytes. The one with the fewest leaders leads. With LeaderRacks, the listed racks that have an
+// available broker get a replica first, and the replicas are listed in the order of those racks.
 func Place(brokers []Broker, r Request) [][]kafkaproto.NodeID {
 	p := newPlacer(brokers, r)
 	made := make([][]kafkaproto.NodeID, r.Count)
@@ -141,11 +140,9 @@ func (p *placer) slot(id kafkaproto.NodeID) *slot {
 // add chooses one more broker and counts the replica on it.
 func (p *placer) add(replicas []kafkaproto.NodeID) kafkaproto.NodeID {
 	var racks []string
-	reached := math.MaxInt // the best rank among the replicas
 	for _, id := range replicas {
 		if s := p.slot(id); s != nil {
 			racks = append(racks, s.rackOf)
-			reached = min(reached, s.rank)
 		}
 	}
 	inRack := func(s *slot) (n int) {
@@ -163,7 +160,7 @@ func (p *placer) add(replicas []kafkaproto.NodeID) kafkaproto.NodeID {
 		if slices.Contains(replicas, s.ID) {
 			continue
 		}
-		if rack := inRack(s); best == nil || before(s, best, rack, bestRack, reached) {
+		if rack := inRack(s); best == nil || before(s, best, rack, bestRack) {
 			best, bestRack = s, rack
 		}
 	}
@@ -172,10 +169,14 @@ func (p *placer) add(replicas []kafkaproto.NodeID) kafkaproto.NodeID {
 	return best.ID
 }
 
-func before(a, b *slot, rackA, rackB, reached int) bool {
+func before(a, b *slot, rackA, rackB int) bool {
+	ranks := 0
+	if rackA == 0 { // A second replica gives a rack no better claim to lead.
+		ranks = cmp.Compare(a.rank, b.rank)
+	}
 	return cmp.Or(
 		cmp.Compare(a.tierOf, b.tierOf), cmp.Compare(rackA, rackB),
-		cmp.Compare(min(a.rank, reached), min(b.rank, reached)), cmp.Compare(a.topic, b.topic),
+		ranks, cmp.Compare(a.topic, b.topic),
 		cmp.Compare(a.Replicas, b.Replicas), cmp.Compare(a.Bytes, b.Bytes),
 		cmp.Compare(a.turn, b.turn),
 	) < 0

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -46,6 +47,9 @@ type Limits struct {
 	SmallBytes int64
 	// LostAfter is how long a broker is fenced until its replicas are made anew elsewhere.
 	LostAfter time.Duration
+	// AwayUnknown means that a fenced broker may be lost, whatever its Away. The order of LeaderRacks is then left to the
+	// controller, which knows.
+	AwayUnknown bool
 }
 
 // DefaultLimits is what the controller uses.
@@ -84,7 +88,7 @@ const (
 	CauseRack                    // a rack has more of the partition's replicas than it must
 	CauseUneven                  // a broker has more, or less, of a measure than the others
 	CauseSpace                   // its broker's disk is nearly full
-	// CauseLeaderRack means that the replicas are not in the order of Partition.LeaderRacks.
+	// CauseLeaderRack means that the replicas are not in the racks or the order of Partition.LeaderRacks.
 	CauseLeaderRack
 	// CauseLeaderShare means that a broker leads more partitions with LeaderRacks than an equally good one.
 	CauseLeaderShare
@@ -170,9 +174,12 @@ func Next(c Cluster, l Limits) Plan {
 		w.evacuate()
 		w.shed()
 		w.spread()
-		w.orderByRacks()
+		if !l.AwayUnknown || !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.Fenced && !n.Draining }) {
+			w.orderByRacks()
+		}
 		w.settle()
 		if !w.waiting() {
+			w.gather()
 			w.balance()
 			w.shareLeaders()
 		}

@@ -117,7 +117,8 @@ func (w *work) without(p *part) (to []kafkaproto.NodeID, broker kafkaproto.NodeI
 // replacement finds the broker for one place among replicas, of the eligible ones: first by racks, then one that is not
 // filling, then one that keeps the partition in the best of its LeaderRacks, then by load; nil when there is none.
 func (w *work) replacement(p *part, replicas []kafkaproto.NodeID, at int, eligible func(*node) bool) (best *node) {
-	var pairs, pressure, rank int
+	var pairs, pressure int
+	var reach []int
 	var gain float64
 	next := slices.Clone(replicas)
 	empty := &node{}
@@ -128,11 +129,11 @@ func (w *work) replacement(p *part, replicas []kafkaproto.NodeID, at int, eligib
 		next[at] = n.ID
 		s, g := w.shared(next), w.gain(empty, n, p.load(at == 0))
 		after := w.disks.pressure(Disk{Total: n.Disk.Total, Free: n.Disk.Free - p.Bytes})
-		r := w.bestRank(p, next)
-		order := cmp.Or(cmp.Compare(s, pairs), cmp.Compare(after, pressure), cmp.Compare(r, rank))
+		r := w.reach(p, next)
+		order := cmp.Or(cmp.Compare(s, pairs), cmp.Compare(after, pressure), slices.Compare(r, reach))
 		if best == nil || order < 0 || order == 0 && g > gain+least {
 			best, pairs, pressure, gain = n, s, after, g
-			rank = r
+			reach = r
 		}
 	}
 	return best

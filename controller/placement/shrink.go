@@ -9,8 +9,8 @@ import (
 
 // Shrink takes replicas away from a partition, down to r.Replication; r.Count is not looked at. Each
 // next one to go is, in this order: on the least available broker, not in sync, not the preferred
-// leader, in the rack with the most replicas of the partition, on the broker with the most replicas of
-// the topic, with the most replicas at all, with the most bytes.
+// leader, in the rack with the most replicas of the partition, in the worst of r.LeaderRacks, on the broker
+// with the most replicas of the topic, with the most replicas at all, with the most bytes.
 func Shrink(brokers []Broker, replicas, inSync []kafkaproto.NodeID, r Request) []kafkaproto.NodeID {
 	p := newPlacer(brokers, r)
 	left := slices.Clone(replicas)
@@ -50,6 +50,6 @@ func (p *placer) burden(replicas, inSync []kafkaproto.NodeID, at int) []int64 {
 		follows = 1
 	}
 	return []int64{
-		int64(s.tierOf), behind, follows, int64(rack), int64(s.topic), int64(s.Replicas), s.Bytes, int64(at),
+		int64(s.tierOf), behind, follows, int64(rack), int64(s.rank), int64(s.topic), int64(s.Replicas), s.Bytes, int64(at),
 	}
 }

@@ -65,7 +65,9 @@ type Plan struct {
 // Next returns what the balancer would do if the given brokers were drained too. A view does not show how long a broker
 // has been down, so none counts as lost.
 func Next(v *cluster.View, sizes Sizes, draining []int32) Plan {
-	return planOf(placement.Next(placementOf(v, sizes, draining), placement.DefaultLimits()), sizes)
+	limits := placement.DefaultLimits()
+	limits.AwayUnknown = true
+	return planOf(placement.Next(placementOf(v, sizes, draining), limits), sizes)
 }
 
 func planOf(next placement.Plan, sizes Sizes) Plan {
