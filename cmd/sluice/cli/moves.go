@@ -219,7 +219,7 @@ func (c *client) underway(ctx context.Context, moves []moveRow) (left int, elsew
 			p := now[tp{m.Topic, m.Partition}]
 			if _, ok := under[m.Name()]; ok {
 				n++
-			} else if !slices.Equal(p.Replicas, m.To) {
+			} else if !m.IsDone(p.Replicas) {
 				elsewhere = fmt.Sprintf("%s is on broker %s, not on %s", m.Name(), orDash(ids(p.Replicas)), ids(m.To))
 			} else if len(p.ISR) < len(m.To) {
 				n++

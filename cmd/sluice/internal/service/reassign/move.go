@@ -40,6 +40,15 @@ func (m Move) Added() []int32 {
 	return slices.DeleteFunc(slices.Clone(m.To), func(id int32) bool { return slices.Contains(m.From, id) })
 }
 
+// IsDone reports whether a partition with these replicas is where the move sent it. After a move to other brokers, the
+// balancer may already have put them in the order of sluice.leader.racks.
+func (m Move) IsDone(replicas []int32) bool {
+	isTarget := func(ids []int32) bool {
+		return slices.Equal(slices.Sorted(slices.Values(ids)), slices.Sorted(slices.Values(m.To)))
+	}
+	return slices.Equal(replicas, m.To) || !isTarget(m.From) && isTarget(replicas)
+}
+
 // Weighed returns the move with its CopyBytes.
 func (m Move) Weighed(sizes Sizes) Move {
 	size, known := sizes[service.Partition(m.Name())]
