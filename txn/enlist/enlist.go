@@ -56,12 +56,15 @@ type Enlister struct {
 	peers *peer.Caller
 
 	mu    sync.Mutex
-	calls map[kafkaproto.NodeID]int // in flight
+	calls map[kafkaproto.NodeID]inFlight
 }
+
+// inFlight counts the calls to one broker.
+type inFlight struct{ all, slow int }
 
 // New makes an Enlister.
 func New(o Options) *Enlister {
-	return &Enlister{o: o, peers: peer.NewCaller(o.Call, o.Ask), calls: make(map[kafkaproto.NodeID]int)}
+	return &Enlister{o: o, peers: peer.NewCaller(o.Call, o.Ask), calls: make(map[kafkaproto.NodeID]inFlight)}
 }
 
 // Close ends the questions that are on their way.
@@ -92,7 +95,7 @@ func (e *Enlister) Enlist(r Request, done func(error)) {
 		done(kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "too many requests are waiting for the coordinator on node %d", n))
 	default:
 		e.remote(n, r, func(err error) {
-			e.endCall(n)
+			e.endCall(n, r.Slow)
 			done(err)
 		})
 	}
@@ -102,17 +105,28 @@ func (e *Enlister) Enlist(r Request, done func(error)) {
 func (e *Enlister) beginCall(to kafkaproto.NodeID, slow bool) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.calls[to] >= maxCalls || slow && e.calls[to] >= maxSlowCalls {
+	calls := e.calls[to]
+	if calls.all >= maxCalls || slow && calls.slow >= maxSlowCalls {
 		return false
 	}
-	e.calls[to]++
+
+	calls.all++
+	if slow {
+		calls.slow++
+	}
+	e.calls[to] = calls
 	return true
 }
 
-func (e *Enlister) endCall(to kafkaproto.NodeID) {
+func (e *Enlister) endCall(to kafkaproto.NodeID, slow bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.calls[to]--
+	calls := e.calls[to]
+	calls.all--
+	if slow {
+		calls.slow--
+	}
+	e.calls[to] = calls
 }
 
 // local asks this broker's own coordinator.
