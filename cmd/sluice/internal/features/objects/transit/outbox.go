@@ -119,15 +119,19 @@ func (o *outbox) offer(now time.Duration, to kafkaproto.NodeID, m *transport.Mes
 	}
 
 	pieces := transport.Split(*m, pieceBytes) // Raft puts hundreds of batches into one append.
-	if slices.ContainsFunc(pieces, func(piece transport.Message) bool { return recordBytes(&piece) > min(objectBytes, o.limit/4) }) {
+	isLarge := func(piece transport.Message) bool { return recordBytes(&piece) > objectBytes }
+	if recordBytes(m) > o.limit/2 || slices.ContainsFunc(pieces, isLarge) {
 		o.reject(now, to, m, "the batches are too large for it")
 		return false, loss{}
 	}
 
+	fits := o.used+recordBytes(m) <= o.limit
 	for i := range pieces {
-		if !o.hasSlot(to) || o.used+recordBytes(&pieces[i]) > o.limit {
+		if !fits || !o.hasSlot(to) {
 			lost = o.fail(now, to, overloaded, "the store is too slow for the write rate, or the memory limit too low")
-			o.reject(now, to, m, "")
+			for j := i; j < len(pieces); j++ { // fail has counted the earlier ones
+				o.reject(now, to, &pieces[j], "")
+			}
 			return false, lost
 		}
 		o.add(now, o.section(now, to), &pieces[i])

@@ -155,14 +155,14 @@ func TestPausesAfterFailures(t *testing.T) {
 	}
 }
 
-func TestLargeBatchGoesDirectlyWithoutAFailure(t *testing.T) {
-	o := newOutbox(128 << 20)
-	o.link(2).succeed()
-	small, large := transport.Message{Payload: sized(1)}, transport.Message{Payload: sized(100 << 20)}
-
-	o.offer(0, 2, &small)
-	if taken, lost := o.offer(0, 2, &large); taken || len(lost.groups) > 0 || !o.link(2).passes {
-		t.Errorf("taken is %t, and %v are lost", taken, lost.groups)
+func TestLargeAppendGoesDirectlyWithoutAFailure(t *testing.T) {
+	for limit, size := range map[int64]sized{128 << 20: 9 << 20, 1 << 20: 600 << 10} {
+		o := newOutbox(limit)
+		o.link(2).succeed()
+		o.offer(0, 2, &transport.Message{Payload: sized(1)})
+		if taken, lost := o.offer(0, 2, &transport.Message{Payload: size}); taken || len(lost.groups) > 0 || !o.link(2).passes {
+			t.Errorf("%d of %d bytes: taken is %t, and %v are lost", size, limit, taken, lost.groups)
+		}
 	}
 }
 

@@ -64,8 +64,8 @@ func (s *sender) Send(to kafkaproto.NodeID, m transport.Message) bool {
 		obstacle = "it has not confirmed that the cluster owns the bucket's prefix"
 	}
 
-	now := s.Clock.Steady()
 	s.mu.Lock()
+	now := s.Clock.Steady() // Under the lock, the outbox never sees time go back.
 	if obstacle != "" {
 		s.outbox.reject(now, to, &m, obstacle)
 		s.mu.Unlock()
@@ -93,8 +93,8 @@ func (s *sender) report(lost loss) {
 }
 
 func (s *sender) closeObjects(context.Context) time.Duration {
-	now := s.Clock.Steady()
 	s.mu.Lock()
+	now := s.Clock.Steady()
 	objects := s.outbox.take(now)
 	within, due := s.outbox.due(now)
 	s.mu.Unlock()

@@ -87,9 +87,9 @@ func (s *Service) Problems() (problems []host.Problem) {
 	}
 
 	from := s.sender
-	now := from.Clock.Steady()
 	from.mu.Lock()
 	defer from.mu.Unlock()
+	now := from.Clock.Steady()
 	for to, l := range from.outbox.links {
 		if !l.usage.isLasting(now) {
 			continue
