@@ -78,6 +78,7 @@ type collector struct {
 	firstEnds     atomic.Pointer[firstEnds]
 	sampler       sampler
 	amplification amplification
+	peerRacks     peerRacks
 }
 
 // groupsWithin bounds the wait for the group coordinator's copy: a scrape must not hang on it.
@@ -112,6 +113,7 @@ func (c *collector) collect(s *sink) {
 	c.collectNetwork(s)
 	c.collectTopics(s)
 	c.collectPeers(s)
+	c.collectRacks(s)
 	c.collectRequests(s)
 	c.collectProduceWaits(s)
 	c.collectShares(s)

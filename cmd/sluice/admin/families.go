@@ -193,6 +193,10 @@ var brokerFamilies = []Family{
 	{"sluice_peer_lag_bytes", Gauge, "The peer's lag in bytes, over the partitions that this broker leads.", byNode},
 	{"sluice_peer_lag_seconds", Gauge, "Time since the peer was last caught up on every partition that this broker leads.", byNode},
 
+	// Of a broker with broker.rack; rack is the receiver's.
+	{"sluice_cross_rack_bytes_total", Counter, "Bytes sent to another rack: to nodes (`replication`), or in Fetch responses to clients that name their rack (`consumer`). " +
+		"Racks without a node are `other`.", []string{"traffic", "rack"}},
+
 	// Share groups, from the leader of each partition.
 	{"sluice_share_backlog_records", Gauge, "Offsets that the share group has not finished, including delayed and in-flight records.", bySharePartition},
 	{"sluice_share_in_flight_records", Gauge, "Records that members have acquired and not acknowledged.", bySharePartition},

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,8 +40,11 @@ func (b *Broker) fetch(r *Request) {
 	op := &fetchOp{b: b, r: r, fc: fc, iso: engine.Isolation(req.IsolationLevel)}
 	op.maxBytes = min(int(req.MaxBytes), cfg.FetchMaxBytes, maxFetchBytes)
 	op.minBytes = min(int(req.MinBytes), op.maxBytes) // more can never come
-	if r.Version >= 11 && cfg.SelectByRack && req.Rack != "" && req.Rack != cfg.Rack {
-		op.near = b.inRack(r.Conn, req.Rack)
+	if req.Rack != "" && req.Rack != cfg.Rack {
+		op.crossRack = b.crossRackCounter(cfg.Rack, req.Rack)
+		if cfg.SelectByRack {
+			op.near = b.inRack(r.Conn, req.Rack)
+		}
 	}
 	if op.overQuota = r.overFetchQuota(); op.overQuota {
 		op.maxBytes = 0
@@ -101,6 +105,7 @@ type fetchOp struct {
 	overQuota          bool // the response has no records
 	iso                engine.Isolation
 	near               []kafkaproto.NodeID // the brokers in the consumer's rack, where it is to be sent there
+	crossRack          *atomic.Int64       // counts the response, if the consumer is in another rack
 
 	mu       sync.Mutex // one evaluation at a time
 	done     bool

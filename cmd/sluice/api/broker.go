@@ -112,6 +112,7 @@ type Broker struct {
 	loads      loadWaits
 	failures   failures
 	rejections rejections
+	crossRack  rackBytes
 	decisions  samples.Decisions
 	rebalances samples.Rebalances
 	running    tasks    // woken fetches

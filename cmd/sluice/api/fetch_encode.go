@@ -48,6 +48,9 @@ func (op *fetchOp) respond(results []fetchResult) {
 	binary.BigEndian.PutUint32(e.buf[throttleAt:], uint32(r.throttle(len(e.buf)+e.fileSize)))
 	pooled.B = e.buf
 	op.b.Stats.fetched(results)
+	if op.crossRack != nil {
+		op.crossRack.Add(int64(len(e.buf) + e.fileSize))
+	}
 	p := server.Payload{Chunks: e.chunks(), Release: func() {
 		for i := range results {
 			results[i].release()
