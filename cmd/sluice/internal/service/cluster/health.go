@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
@@ -70,6 +71,10 @@ func Health(ctx context.Context, c *service.Client) (HealthReport, error) {
 
 // Overview returns the results of Status and Health from one inspection.
 func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthReport, error) {
+	if roundtrip.Far(ctx) {
+		c.ForceMetadataRefresh() // Otherwise franz-go may take another round trip to find the address of a coordinator.
+	}
+
 	blockers := &blockerCheck{client: c}
 	defer blockers.stop()
 
