@@ -187,6 +187,9 @@ func TestLeaderRacksShareARackAndDrain(t *testing.T) {
 	})
 }
 
+// TestLeaderRacksDefaultAvoidsADistantBroker changes the default of a running cluster.
+//
+// Dynamic settings: sluice.leader.racks.
 func TestLeaderRacksDefaultAvoidsADistantBroker(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := leaderStart(t, []string{"far", "a", "b"}, "offsets.topic.num.partitions=6")
