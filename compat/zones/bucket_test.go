@@ -66,6 +66,9 @@ func (c cloud) awaitEmptyTransit(within time.Duration) {
 
 const recordSize = 32 << 10
 
+// TestLiveTopicSwitchesItsPath compares both paths under the same load.
+//
+// Dynamic settings: sluice.replication.path.
 func TestLiveTopicSwitchesItsPath(t *testing.T) {
 	inCloud(t, func(c cloud) {
 		c.Sluice("topic create t other -p 3")

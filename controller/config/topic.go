@@ -121,7 +121,7 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 		RetentionBytes:       r.long("retention.bytes"),
 		RetentionAge:         r.millis("retention.ms"),
 		ViewSource:           overrides[ViewSource],
-		ThroughBucket:        ThroughBucket(overrides),
+		ThroughBucket:        r.str(ReplicationPathKey) == "bucket",
 		ProducerExpiry:       l.brokerReader().millis("producer.id.expiration.ms"),
 		MaxProducers:         l.brokerReader().number("sluice.partition.max.producers"),
 		TrustCompressed:      !r.flag("sluice.compression.validate"),

@@ -40,11 +40,6 @@ func IsTieringKey(name string) bool {
 // ReplicationPathKey chooses how a topic's records reach followers in other racks. It has no broker default.
 const ReplicationPathKey = "sluice.replication.path"
 
-// ThroughBucket reports whether a topic with these overrides replicates through the bucket.
-func ThroughBucket(overrides map[string]string) bool {
-	return overrides[ReplicationPathKey] == "bucket"
-}
-
 // setTiering runs after the retention and the cleanup policy are final.
 func (t *Topic) setTiering(r, broker reader) {
 	t.Tiering = Tiering{

@@ -166,10 +166,17 @@ func (e *execution) checkTiering(name string, old, next map[string]string) error
 	return nil
 }
 
+// ThroughBucket reports whether the topic has sluice.replication.path=bucket.
+func (t *Topic) ThroughBucket() bool { return throughBucket(t.Config) }
+
+func throughBucket(overrides map[string]string) bool {
+	return overrides[config.ReplicationPathKey] == "bucket"
+}
+
 // checkReplicationPath rejects replication through the bucket where it could have no effect. A topic that has the setting
 // keeps it, whatever becomes of the bucket and the racks.
 func (e *execution) checkReplicationPath(name string, old, next map[string]string) error {
-	if !config.ThroughBucket(next) || config.ThroughBucket(old) {
+	if !throughBucket(next) || throughBucket(old) {
 		return nil
 	}
 

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -230,7 +229,7 @@ func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.
 
 func (w *Writer) replicatesThroughBucket(tp kafkaproto.TopicPartition) bool {
 	t := w.o.Topic(tp.Topic)
-	return t != nil && config.ThroughBucket(t.Config)
+	return t != nil && t.ThroughBucket()
 }
 
 // here stands for this broker among the leaders.

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/acl"
-	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -242,7 +241,7 @@ func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
 // commitsSlowly reports whether a partition replicates through the bucket, for which the others must not wait.
 func (c *copier) commitsSlowly(p *engine.Partition) bool {
 	t := c.r.o.Controller.Image().TopicByID(p.ID().Topic)
-	return t != nil && config.ThroughBucket(t.Config)
+	return t != nil && t.ThroughBucket()
 }
 
 // partsOf returns the part of a response for each task, and the size of all records.

@@ -3,7 +3,6 @@ package objects
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/transit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
-	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
@@ -35,7 +34,7 @@ func startTransit(env *host.Env) host.Part {
 	env.Engine.SetDetour(s.Detour())
 	ctl.Subscribe(func(old, img *meta.Image) {
 		for _, c := range meta.TopicChanges(old, img) {
-			if c.New != nil && config.ThroughBucket(c.New.Config) {
+			if c.New != nil && c.New.ThroughBucket() {
 				s.NoteUse()
 			}
 		}
@@ -52,7 +51,7 @@ func rackOf(img *meta.Image, id kafkaproto.NodeID) string {
 
 func anyThroughBucket(img *meta.Image) bool {
 	for t := range img.Topics() {
-		if config.ThroughBucket(t.Config) {
+		if t.ThroughBucket() {
 			return true
 		}
 	}
