@@ -27,6 +27,7 @@ type Server struct {
 	// Endpoint is the URL of its S3 API.
 	Endpoint string
 	process  *os.Process
+	ended    chan struct{}
 }
 
 // Start runs the program that SLUICE_WEED names until the test ends. `make e2e` sets that variable, and then a missing
@@ -43,7 +44,13 @@ func Start(t testing.TB) *Server {
 		}
 		t.Skip("SLUICE_WEED does not name SeaweedFS's weed program")
 	}
-	dir, free := t.TempDir(), ports.Free(t, 8)
+
+	s, err := Launch(binary, t.TempDir(), [8]int(ports.Free(t, 8)), nil)
+	return untilEnd(t, s, err)
+}
+
+// Launch runs SeaweedFS outside a test, with its files in dir. The caller stops it. attributes may be nil.
+func Launch(binary, dir string, free [8]int, attributes *syscall.SysProcAttr) (*Server, error) {
 	args := []string{
 		"-logtostderr=true", "server", "-dir=" + dir, "-ip=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=1024",
 		"-volume.max=100", "-volume.minFreeSpace=0", "-s3", "-s3.port.iceberg=0",
@@ -54,10 +61,11 @@ func Start(t testing.TB) *Server {
 	}
 	cmd := exec.Command(binary, args...)
 	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "AWS_ACCESS_KEY_ID=" + KeyID, "AWS_SECRET_ACCESS_KEY=" + Secret}
+	cmd.SysProcAttr = attributes
 	endpoint := fmt.Sprint("http://127.0.0.1:", free[0])
 	// A file written through the filer creates the bucket, and shows that the volume server takes writes.
 	file := fmt.Sprintf("http://127.0.0.1:%d/buckets/%s/ready", free[1], Bucket)
-	return run(t, cmd, endpoint, func(ctx context.Context) bool {
+	return run(cmd, endpoint, func(ctx context.Context) bool {
 		return await(ctx, http.MethodPut, file, http.StatusCreated) && await(ctx, http.MethodGet, endpoint, http.StatusForbidden)
 	})
 }
@@ -72,33 +80,49 @@ func startMinIO(t testing.TB, binary string) *Server {
 	cmd.Dir, cmd.Env = dir, []string{
 		"HOME=" + dir, "MINIO_ROOT_USER=" + KeyID, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
 	}
-	return run(t, cmd, "http://"+address, func(ctx context.Context) bool {
+	s, err := run(cmd, "http://"+address, func(ctx context.Context) bool {
 		return await(ctx, http.MethodGet, "http://"+address+"/minio/health/cluster", http.StatusOK)
 	})
+	return untilEnd(t, s, err)
+}
+
+// untilEnd stops a server when the test ends, or fails the test if the server did not start.
+func untilEnd(t testing.TB, s *Server, err error) *Server {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Stop)
+	return s
 }
 
 // run starts a server, and returns once it is ready.
-func run(t testing.TB, cmd *exec.Cmd, endpoint string, ready func(context.Context) bool) *Server {
-	t.Helper()
-	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
+func run(cmd *exec.Cmd, endpoint string, ready func(context.Context) bool) (*Server, error) {
+	output, err := os.Create(filepath.Join(cmd.Dir, "output"))
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	defer output.Close()
 	cmd.Stdout, cmd.Stderr = output, output
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("start the S3 server (.ci/run installs SeaweedFS): %v", err)
+		return nil, fmt.Errorf("start the S3 server (.ci/run installs SeaweedFS): %w", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	ended := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(ended); cancel() }()
-	t.Cleanup(func() { _ = cmd.Process.Kill(); <-ended })
+	s := &Server{Endpoint: endpoint, process: cmd.Process, ended: make(chan struct{})}
+	go func() { _ = cmd.Wait(); close(s.ended); cancel() }()
 	if !ready(ctx) {
+		s.Stop()
 		text, _ := os.ReadFile(output.Name())
-		t.Fatalf("%s did not start:\n%s", cmd.Path, text)
+		return nil, fmt.Errorf("%s did not start:\n%s", cmd.Path, text)
 	}
-	return &Server{Endpoint: endpoint, process: cmd.Process}
+	return s, nil
+}
+
+// Stop kills the server and waits for its end.
+func (s *Server) Stop() {
+	_ = s.process.Kill() // It may have ended.
+	<-s.ended
 }
 
 // await repeats a request until it has the status, or the context ends.
