@@ -63,7 +63,7 @@ type settings struct {
 	warm, spell              time.Duration
 	within                   time.Duration
 	kafka, apart, manual     bool
-	readme                   bool
+	readme, zones            bool
 	distances                distances
 	full                     fullSettings
 	sustained                sustainedSettings
@@ -90,6 +90,7 @@ func parse(args []string) (settings, error) {
 	f.DurationVar(&s.within, "within", 0, "with -manual, skip the optional parts that would end later than this; 0 skips none")
 	f.BoolVar(&s.readme, "readme", false, "like -manual, but only the README's rows for a local disk, each with its own number of pairs")
 	f.Var(&s.distances, "distances", "run the cases at a distance, with these round trips between brokers: milliseconds, with commas")
+	f.BoolVar(&s.zones, "zones", false, "compare direct replication with replication through the bucket, with a network namespace per zone")
 	s.full.register(f)
 	s.sustained.register(f)
 	s.steady.register(f)
@@ -113,7 +114,7 @@ func compare(args []string) error {
 	if s.volume.on && s.volume.device.MiBps > 0 && os.Getenv(ownMountsVar) == "" {
 		return inNamespace(syscall.CLONE_NEWNS, ownMountsVar)
 	}
-	if len(s.distances) > 0 && os.Getenv(ownNetworkVar) == "" {
+	if (len(s.distances) > 0 || s.zones) && os.Getenv(ownNetworkVar) == "" {
 		return inNamespace(syscall.CLONE_NEWNET, ownNetworkVar)
 	}
 	if s.dir == "" {
@@ -125,6 +126,9 @@ func compare(args []string) error {
 	path, err := buildSluice(s.dir)
 	if err != nil {
 		return err
+	}
+	if s.zones {
+		return s.runZones(path, only)
 	}
 	t := newTable(s)
 	if len(s.distances) > 0 {
