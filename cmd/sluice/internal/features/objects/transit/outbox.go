@@ -120,7 +120,7 @@ func (o *outbox) offer(now time.Duration, to kafkaproto.NodeID, m *transport.Mes
 
 	pieces := transport.Split(*m, pieceBytes) // Raft puts hundreds of batches into one append.
 	isLarge := func(piece transport.Message) bool { return recordBytes(&piece) > objectBytes }
-	if recordBytes(m) > o.limit/2 || slices.ContainsFunc(pieces, isLarge) {
+	if recordBytes(m) > o.limit/4 || slices.ContainsFunc(pieces, isLarge) { // Each follower's copy is charged.
 		o.reject(now, to, m, "the batches are too large for it")
 		return false, loss{}
 	}
