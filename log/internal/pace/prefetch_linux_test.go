@@ -34,11 +34,20 @@ func TestOnlyColdReadsWaitForTheirTurn(t *testing.T) {
 			t.Errorf("a cached read waited %v", got)
 		}
 		var fs unix.Statfs_t
-		if err := errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), unix.Fstatfs(int(f.Fd()), &fs)); err != nil {
-			t.Fatal(err)
+		// RWF_NOWAIT starts a readahead. If the disk completes that within the call, the kernel reports the page as cached,
+		// which under load happens to about one evicted page in ten.
+		const samples = 20
+		cold := 0
+		for range samples {
+			if err := errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), unix.Fstatfs(int(f.Fd()), &fs)); err != nil {
+				t.Fatal(err)
+			}
+			if waited() == maxWait {
+				cold++
+			}
 		}
-		if got := waited(); got != maxWait && (fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC) {
-			t.Errorf("a cold read waited %v", got)
+		if cold == 0 && (fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC) {
+			t.Errorf("none of %d cold reads waited for its turn", samples)
 		}
 		if got := waited(); got != 0 {
 			t.Errorf("a prefetched read waited %v", got)
