@@ -92,6 +92,10 @@ func TestLiveTopicSwitchesItsPath(t *testing.T) {
 		if n := c.store.Count(remotetest.Put) - puts; n > 3*4*4+10 { // The owner object and backups are among the ten.
 			c.T.Errorf("three brokers made %d uploads in 4 s", n)
 		}
+		delivery := c.sum("sluice_replication_bucket_delivery_seconds_total") / c.sum("sluice_replication_bucket_deliveries_total")
+		if !(delivery >= 0.2 && delivery < 0.45) { // an upload and a download
+			c.T.Errorf("the metrics give a delivery %v s", delivery)
+		}
 		if median, _ := s.latencies(); median > 500*time.Millisecond {
 			c.T.Errorf("the median acknowledgement took %v", median)
 		}
