@@ -46,6 +46,7 @@ type session struct {
 	member           string
 	generation       int32
 	positions        map[int32]*position
+	highest          map[int32]int64 // of its commits, which may have let acked retention delete before a seek back
 
 	answers  []answer
 	received []receipt
@@ -77,7 +78,7 @@ func (c *cell) runConsumers(all []*consumer, read func(*consumer)) {
 	defer client.Close()
 	var running sync.WaitGroup
 	for _, each := range all {
-		each.session = &session{site: c.Site, client: client}
+		each.session = &session{site: c.Site, client: client, highest: map[int32]int64{}}
 		for _, p := range topics[each.topic].Partitions.Sorted() {
 			if each.assigned = append(each.assigned, p.Partition); !c.mayBeOffline(p) {
 				each.online = append(each.online, p.Partition)
@@ -311,6 +312,7 @@ func (c *consumer) commit() {
 			}
 			offset := c.positions[p.Partition].offset
 			c.commits[p.Partition], c.finished[p.Partition] = offset, max(offset, c.finished[p.Partition])
+			c.highest[p.Partition] = max(offset, c.highest[p.Partition])
 		}
 		return nil
 	})

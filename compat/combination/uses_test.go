@@ -72,7 +72,7 @@ func (c *cell) enter(r reader) (found []violation) {
 		case r.subject.compacted:
 		case j == nil || j.outcome == aborted && !j.cut:
 			found = append(found, violation{phantom, fmt.Sprintf("in %s group %s has %.40q, which was never committed", got.partition, r.group, got.value)})
-		case r.subject.config["retention.acked.groups"] == r.group && got.offset < r.commits[got.number]:
+		case r.subject.config["retention.acked.groups"] == r.group && got.offset < r.highest[got.number]:
 			j.note("committed by %s", r.group)
 			j.end(byWorker)
 		}
