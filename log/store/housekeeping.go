@@ -74,6 +74,29 @@ func (l *Log) admit(h housekeeping, n int64) error {
 	return l.store.admit(h, n)
 }
 
+// rollFor is Roll for housekeeping. It also counts the files of earlier rolls that are not sealed yet. A roll that precedes
+// a deletion asks affordsDeletion instead.
+func (l *Log) rollFor(h housekeeping) error {
+	if err := l.Offline(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	active := l.mu.active
+	l.mu.Unlock()
+
+	if h == keepsLimit && active.Size() >= worthCompactingBytes { // the limit is a deadline to shrink it
+		h = freesSpace
+	}
+	if err := l.admit(h, l.store.janitor.backlog.diskBytes()+indexBytes(active)); err != nil {
+		return err
+	}
+	return l.Roll()
+}
+
+// RollToShrink is Roll for a segment that is to be compacted or deleted later. If the disk reserve cannot spare the files
+// of the roll, the error satisfies vfs.IsNoSpace.
+func (l *Log) RollToShrink() error { return l.rollFor(keepsLimit) }
+
 // admitKeyIndex also takes n from the producers' allowance, because an index can be larger than the reserve.
 func (s *Store) admitKeyIndex(n int64) error {
 	err := s.admit(savesTime, n)

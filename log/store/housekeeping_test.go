@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -94,6 +95,7 @@ type crowdedStore struct {
 	clk     *clock.Manual
 	config  Config
 	reserve int64
+	keys    KeyOptions
 
 	s        *Store
 	logs     []*Log
@@ -123,6 +125,7 @@ func (r *crowdedStore) open() {
 	o := testOptions(r.t, r.disk, r.clk)
 	o.Manual = true
 	o.Reserve = r.reserve
+	o.Keys = r.keys
 	o.CheckpointBytes = 256 << 10
 	o.RetentionInterval = time.Second
 	r.s = openStore(r.t, o)
@@ -366,6 +369,71 @@ func TestKeyIndexWaitsForSpace(t *testing.T) {
 	r.run(5, time.Minute)
 	if n := r.count("*.keyindex"); n != 1 {
 		t.Errorf("%d key indexes with free space, want 1", n)
+	}
+}
+
+func TestRollsToShrinkLeaveHalfOfTheReserve(t *testing.T) {
+	r := newCrowdedStore(t, 100, Config{})
+	r.fill()
+	for _, l := range r.logs {
+		if err := l.RollToShrink(); !vfs.IsNoSpace(err) {
+			noError(t, err)
+		}
+	}
+	r.run(2, time.Second)
+	r.wantFree(r.reserve / 2)
+	if r.logs[0].Segments() != 2 {
+		t.Error("the first log was not rolled")
+	}
+}
+
+func TestRollForANewReplicaLeavesTheReserve(t *testing.T) {
+	r := newCrowdedStore(t, 20, Config{})
+	l := must(r.s.OpenLog(testID(3), testTP(3), Config{}))
+	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 12))
+	l.CommitEntries(13, 12)
+
+	r.disk.setFree(r.reserve)
+	if _, err := l.TrimWindow(13, 0); !vfs.IsNoSpace(err) || l.Segments() != 1 || l.Offline() != nil {
+		t.Fatalf("a full disk has %d segments after the error %v; offline: %v", l.Segments(), err, l.Offline())
+	}
+
+	r.disk.setFree(1 << 40)
+	must(l.TrimWindow(13, 0))
+	if l.Segments() != 2 {
+		t.Errorf("%d segments with free space, want 2", l.Segments())
+	}
+}
+
+func TestKeyIndexMemoryIsBoundedWithoutRolls(t *testing.T) {
+	r := newCrowdedStore(t, 20, Config{Keys: []keyindex.Field{keyindex.Key}})
+	closeStore(t, r.s)
+	r.keys.Memory = 1
+	r.open()
+	for _, l := range r.logs {
+		appendTo(t, l, keyed(1, "first", []string{"value"}))
+	}
+	r.commit()
+	r.disk.setFree(r.reserve + blockBytes)
+	r.run(len(r.logs), time.Second)
+	r.wantFree(r.reserve)
+
+	before, _ := r.s.KeyIndexes()
+	b := batch.NewBuilder(batch.BuilderOptions{})
+	for i := range 10_000 {
+		b.Add(batch.Record{Timestamp: 1, Key: fmt.Append(nil, i), Value: []byte("value")})
+	}
+	appendTo(t, r.logs[0], must(b.Build()))
+	r.run(2, time.Second)
+	if after, _ := r.s.KeyIndexes(); after != before {
+		t.Errorf("the key indexes grew from %d to %d bytes above their limit", before, after)
+	}
+
+	r.disk.setFree(1 << 40)
+	r.run(len(r.logs)+2, time.Second)
+	if n := r.count("*.keyindex"); n != len(r.logs) {
+		t.Errorf("%d key indexes with free space, want %d", n, len(r.logs))
 	}
 }
 

@@ -40,6 +40,8 @@ type indexerLog struct{ segmentReader }
 
 func (l indexerLog) Fields() []keyindex.Field { return l.config.Load().Keys }
 
+func (l indexerLog) Roll() error { return l.rollFor(savesTime) }
+
 func (l indexerLog) Active() (*segment.Segment, int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -49,15 +49,9 @@ func (l *Log) rollIfAged() error {
 
 	purpose := savesTime // retention rolls an expired segment itself
 	if c.Compact {
-		purpose = keepsLimit
+		purpose = keepsLimit // the cleaner sees only sealed segments
 	}
-	if c.Compact && active.Size() >= worthCompactingBytes { // the cleaner sees only sealed segments
-		purpose = freesSpace
-	}
-	if l.admit(purpose, l.store.janitor.backlog.diskBytes()+indexBytes(active)) != nil {
-		return nil
-	}
-	if err := l.Roll(); !vfs.IsNoSpace(err) {
+	if err := l.rollFor(purpose); !vfs.IsNoSpace(err) {
 		return err
 	}
 	return nil

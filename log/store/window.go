@@ -26,7 +26,7 @@ func (l *Log) TrimWindow(to uint64, most int64) (enough bool, err error) {
 	roll := l.mu.shut == nil && l.mu.active.Size() > rollAbove
 	l.mu.Unlock()
 	if roll {
-		err = l.Roll()
+		err = l.rollFor(savesTime) // without it, a new replica receives this segment as entries
 	}
 	return false, err
 }

@@ -50,6 +50,9 @@ type Indexer struct {
 
 	memory, missing atomic.Int64 // see Usage
 	noted           atomic.Int64 // bytes that appends have left for the indexer
+	// frozen is set while the tables exceed their memory and the disk has no space for a roll. The tables of unsealed
+	// segments then do not grow, and lookups scan what they lack.
+	frozen atomic.Bool
 }
 
 // New returns an indexer that is not running.
@@ -150,9 +153,11 @@ func (k *Indexer) Pass() time.Duration {
 		}
 	}
 	k.memory.Store(memory)
+	var rollErr error
 	if memory > k.o.Memory {
-		k.makeRoom(logs)
+		rollErr = k.makeRoom(logs)
 	}
+	k.frozen.Store(vfs.IsNoSpace(rollErr))
 	if more := k.step(logs); more >= 0 {
 		wait = min(wait, more)
 	}
@@ -310,7 +315,7 @@ func (k *Indexer) fail(l *Log, seg *segment.Segment, err error) {
 }
 
 // makeRoom ends the active segment whose table is the oldest: sealed, its index goes to disk.
-func (k *Indexer) makeRoom(logs []*Log) {
+func (k *Indexer) makeRoom(logs []*Log) error {
 	var oldest *Log
 	var table *growingKeys
 	since := int64(0)
@@ -325,13 +330,19 @@ func (k *Indexer) makeRoom(logs []*Log) {
 		l.mu.Unlock()
 	}
 	if oldest == nil {
-		return
+		return nil
+	}
+
+	err := oldest.Roll()
+	if vfs.IsNoSpace(err) { // the store reports a full disk, and the next pass tries again
+		return err
 	}
 	table.rolled = true
-	if err := oldest.Roll(); err != nil {
+	if err != nil {
 		k.env.Logger.Warn("failed to roll a segment to free key index memory; the memory stays in use until the next roll; check the disk",
 			"partition", oldest.TP().String(), "error", err)
 	}
+	return err
 }
 
 // pause is how long until what was read is paid for.

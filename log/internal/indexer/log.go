@@ -29,6 +29,7 @@ type Source interface {
 	Position(*segment.Segment, kafkaproto.Offset) (int64, error)
 	// ReadFailed takes the log offline if the error is corruption.
 	ReadFailed(error) error
+	// Roll returns an error that satisfies vfs.IsNoSpace if the disk cannot spare the files of a roll.
 	Roll() error
 }
 

@@ -112,6 +112,10 @@ func (k *keysOf) put(t *keyindex.Table, pos int64, unread error) {
 // grow adds committed batches, about most bytes of them beside what was noted, and tells how many bytes are
 // left. The caller holds mu.
 func (g *growingKeys) grow(l *Log, most int64) (left int64, err error) {
+	if l.indexer.frozen.Load() && !g.seg.Sealed() {
+		return 0, nil
+	}
+
 	hw := l.HighWatermark()
 	for read := int64(0); ; {
 		noted := g.addNoted(l, hw)
