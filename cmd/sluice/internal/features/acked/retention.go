@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
+	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -144,7 +145,12 @@ func (r *Retention) roll(p *engine.Partition) lastRoll {
 	if p.Size() < tinyBytes && r.env.Engine.Full() {
 		return last
 	}
-	if err := p.Roll(); err != nil {
+
+	err := p.Log().RollToShrink()
+	if vfs.IsNoSpace(err) { // The store reports a full disk, and the next round tries again.
+		return last
+	}
+	if err != nil {
 		r.log.Warn("failed to roll a segment; its deleted records stay on disk until the next roll",
 			"partition", p.TP().String(), "error", err)
 	}
