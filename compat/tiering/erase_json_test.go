@@ -138,6 +138,40 @@ func TestErasureOfTheLastKeyOfATypeCanBeRepeated(t *testing.T) {
 	})
 }
 
+func TestErasureOfTheLastKeyOfAVersionCanBeRepeated(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startForKeys(t, 1)
+		const proto = `syntax = "proto3"; package p; message Key { int32 id = 1; %s }`
+		for i, c := range []struct{ topic, prefix, name, first, second, value string }{
+			{
+				topic: "avsc", name: "Key", first: fmt.Sprintf(avroKey, ""),
+				second: fmt.Sprintf(avroKey, `,{"name":"region","type":"string","default":""}`),
+				value:  `{"type":"record","name":"Value","fields":[{"name":"person","type":"long"}]}`,
+			},
+			{
+				topic: "proto", prefix: "proto-", name: "p.Key", first: fmt.Sprintf(proto, ""),
+				second: fmt.Sprintf(proto, "string region = 2;"),
+				value:  `syntax = "proto3"; message Value { int32 person = 1; }`,
+			},
+		} {
+			register(s, c.prefix+c.name, c.topic, c.first)
+			register(s, c.prefix+c.name, c.topic, c.second)
+			register(s, c.prefix+"Value", c.topic, c.value)
+			s.Sluice("topic create " + c.topic + " -p 1" + quickErasure + "3000 -c delete.retention.ms=1000")
+			produce := "produce " + c.topic + " -K| --key-schema id:"
+			s.Sluice(fmt.Sprint(produce, 3*i+2), `{"id":7,"region":"eu"}|secret`)
+
+			erase := "topic erase " + c.topic
+			s.Expect(0, `(?s)wrote 1 tombstone.*no value`, erase+` {"id":7,"region":"eu"}`+eraseAndWait)
+			s.Sluice(fmt.Sprint(produce, 3*i+1), `{"id":8}|stays`)
+			s.Poll("the tombstone to expire", func() bool { return !strings.Contains(s.Sluice("consume "+c.topic+` -e -f %k\n`), "eu") })
+			s.Expect(0, "(?s)found no record.*no value", erase+` {"id":7,"region":"eu"}`+eraseAndWait)
+			s.Expect(0, "no value", erase+` {"id":7,"region":"eu"} --check`)
+			s.Expect(2, "matches no schema", erase+` {"person":8} --check`) // The value's type must not vouch for it.
+		}
+	})
+}
+
 func TestErasureSkipsAnExcludedTopic(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		old := start(t, 1, keepObjects, tieredByDefault)

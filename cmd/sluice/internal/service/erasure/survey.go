@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/keyforms"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
@@ -64,6 +65,12 @@ func (c *Check) survey(ctx context.Context, leadersOnly bool) (*survey, error) {
 			return nil, err
 		}
 		added, err := c.Keys.expand()
+		if errors.Is(err, keyforms.ErrNoMatch) { // Not earlier, because a version with a list would add a doubt.
+			c.Keys.mapper.AddRecordVersions(ctx)
+			var more bool
+			more, err = c.Keys.expand()
+			added = added || more
+		}
 		added = added || len(c.Keys.jsonSchemas()) > schemas
 		if err != nil || !added {
 			return s, err

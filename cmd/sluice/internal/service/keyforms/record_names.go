@@ -44,3 +44,32 @@ func typeAccepts(ctx context.Context, registry *schemas.Registry, subject, name 
 		return err == nil && e.schema.Type() == format.JSON && e.schema.RecordName() == name && e.mayAccept(text)
 	})
 }
+
+// AddRecordVersions adds the versions that are registered under the record names of the known schemas. Once the last key
+// of a version is erased, nothing in the topic leads to it. A subject that cannot be read adds nothing.
+//
+// It adds no other Avro or Protobuf type. That may be the type of a value, and accept a mistyped key that is still stored.
+func (m *Mapper) AddRecordVersions(ctx context.Context) {
+	registry, err := m.Registry()
+	if err != nil {
+		return
+	}
+	subjects, err := registry.Subjects(ctx, true)
+	if err != nil || slices.Contains(subjects, schemas.Key.Subject(m.Topic)) {
+		return
+	}
+
+	var names []string
+	for _, e := range m.encoders {
+		names = append(names, e.schema.RecordName())
+	}
+	for _, subject := range subjects {
+		if !slices.Contains(names, subject) && !slices.Contains(names, strings.TrimPrefix(subject, m.Topic+"-")) {
+			continue
+		}
+		versions, _ := registry.Versions(ctx, subject, true)
+		for _, v := range versions {
+			_ = m.add(ctx, registry, v) // Without it, the text is rejected.
+		}
+	}
+}
