@@ -104,6 +104,9 @@ func (h Held) String() string {
 		}
 		return fmt.Sprintf("%s reassignment, but no eligible broker has the disk space: add a broker or disk space",
 			counted(h.Partitions, "partition needs", "partitions need"))
+	case WhyLeaderRackFull:
+		return fmt.Sprintf("%s a replica in a rack of sluice.leader.racks, but its brokers are low on disk space: "+
+			"add a broker or disk space there", counted(h.Partitions, "partition needs", "partitions need"))
 	case WhyNoMove:
 		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but no reassignment helps: " + h.Refused.String()
 	}

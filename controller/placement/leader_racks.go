@@ -71,37 +71,58 @@ func (w *work) leavesListedRack(p *part, from, to *node) bool {
 	return p.pinned() && slices.Compare(w.reach(p, replaced(p.Replicas, from.ID, to.ID)), w.reach(p, p.Replicas)) > 0
 }
 
-// gather moves a replica into a listed rack that lacks one, as after a drain or a long outage of that rack. It never makes
-// more replicas share a rack, and fills no disk as far as shed would empty it (L5).
+// gather moves a replica into a listed rack that lacks one, as after a drain or a long outage of that rack.
 func (w *work) gather() {
-	floor := w.disks.floor(balanceAbove)
+	blocked := 0
 	for _, p := range w.parts {
 		if !p.pinned() || !p.still() {
 			continue
 		}
 
-		var best []kafkaproto.NodeID
-		var from kafkaproto.NodeID
-		reach := w.reach(p, p.Replicas)
-		for at, id := range slices.Backward(p.Replicas) {
-			n := w.replacement(p, p.Replicas, at, func(n *node) bool { return w.takesLeaders(n) && n.holds(p, floor) })
-			if n == nil {
-				continue
+		from, to := w.gathering(p, w.hasSpaceToLead)
+		if to == nil {
+			if _, full := w.gathering(p, func(*part, *node) bool { return true }); full != nil {
+				blocked++
 			}
-			next := replaced(p.Replicas, id, n.ID)
-			if r := w.reach(p, next); w.shared(next) <= w.shared(p.Replicas) && slices.Compare(r, reach) < 0 {
-				best, from, reach = next, id, r
-			}
-		}
-
-		if best == nil {
 			continue
 		}
 		if !w.fits(1, p.Bytes) {
 			return
 		}
-		w.put(p, best, Move{Cause: CauseLeaderRack, Broker: from})
+		w.put(p, replaced(p.Replicas, from, to.ID), Move{Cause: CauseLeaderRack, Broker: from})
 	}
+
+	if blocked > 0 {
+		w.hold(Held{Why: WhyLeaderRackFull, Broker: -1, Partitions: blocked})
+	}
+}
+
+// hasSpaceToLead reports whether a replica of p would fill a disk less than shed would empty it (L5).
+func (w *work) hasSpaceToLead(p *part, n *node) bool {
+	return w.takesLeaders(n) && n.holds(p, w.disks.floor(balanceAbove))
+}
+
+// gathering returns the move to an eligible broker that improves the reach of p most, or a nil broker. It never makes more
+// replicas share a rack.
+func (w *work) gathering(p *part, eligible func(*part, *node) bool) (from kafkaproto.NodeID, to *node) {
+	reach := w.reach(p, p.Replicas)
+	best := reach
+	helps := func(n *node) bool {
+		rank := w.rank(p, n.ID)
+		return rank < len(p.LeaderRacks) && !slices.Contains(reach, rank) && eligible(p, n)
+	}
+
+	for at, id := range slices.Backward(p.Replicas) {
+		n := w.replacement(p, p.Replicas, at, helps)
+		if n == nil {
+			continue
+		}
+		next := replaced(p.Replicas, id, n.ID)
+		if r := w.reach(p, next); w.shared(next) <= w.shared(p.Replicas) && slices.Compare(r, best) < 0 {
+			from, to, best = id, n, r
+		}
+	}
+	return from, to
 }
 
 // inRackOrder sorts replicas by rank. If that changes the first one, the best broker with the fewest leaders takes its place.

@@ -249,3 +249,40 @@ func TestClientLeavesTheOrderAloneDuringAnOutage(t *testing.T) {
 		t.Errorf("the plan is %+v", plan)
 	}
 }
+
+func TestShrinkKeepsTheBestRackOfUnorderedReplicas(t *testing.T) {
+	all := ids{1, 2, 3}
+	if got := Shrink(rackedBrokers("a", "b", "c"), all, all, Request{Replication: 2, LeaderRacks: []string{"c", "b"}}); !slices.Equal(got, ids{3, 2}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestPlanNamesAListedRackWithoutSpace(t *testing.T) {
+	c := Cluster{Brokers: rackedBrokers("a", "b")}
+	c.Brokers[0].Disk, c.Brokers[1].Disk = Disk{Total: 1e6, Free: 9e5}, Disk{Total: 1e6, Free: 15e4}
+	addPlaced(&c, Request{Topic: "t", Count: 1, Replication: 1})
+	c.Partitions[0].LeaderRacks = []string{"b"}
+	if plan := Next(c, testLimits()); len(plan.Moves) > 0 || plan.Held[0].Why != WhyLeaderRackFull {
+		t.Errorf("the plan is %+v", plan)
+	}
+}
+
+// Health advises a rebalance exactly if that does something about the racks.
+func TestRackCheckAgreesWithNext(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		d := roll(t)
+		c := Cluster{Brokers: rackedBrokers("a", "b", "c", "d", "e")}
+		addPlaced(&c, Request{Topic: "t", Count: 1, Replication: 1 + d.IntN(3)})
+		d.Shuffle(len(c.Brokers), func(i, j int) { c.Brokers[i].Rack, c.Brokers[j].Rack = c.Brokers[j].Rack, c.Brokers[i].Rack })
+		for n := range c.Brokers {
+			c.Brokers[n].Fenced, c.Brokers[n].Cordoned = d.IntN(8) == 0, d.IntN(8) == 0
+		}
+		p := &c.Partitions[0]
+		p.LeaderRacks = [][]string{{"a"}, {"b", "a"}, {"typo", "c", "a"}, {"typo"}}[d.IntN(4)]
+
+		plan := Next(c, testLimits())
+		if got := NewRackCheck(c.Brokers).Changes(p.LeaderRacks, p.Replicas); got != (len(plan.Moves) > 0) {
+			t.Fatalf("the check says %t for %+v, but the plan is %+v", got, c, plan)
+		}
+	})
+}

@@ -120,6 +120,8 @@ const (
 	WhyNoBroker                  // no broker can take the replica
 	WhyNoMove                    // every move would make something worse, or nothing better
 	WhyNoSpace                   // no broker that could take a replica has the disk space
+	// WhyLeaderRackFull means that only disk space keeps partitions out of one of their LeaderRacks.
+	WhyLeaderRackFull
 )
 
 // Held says why something does not move.

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -14,6 +15,10 @@ import (
 func Shrink(brokers []Broker, replicas, inSync []kafkaproto.NodeID, r Request) []kafkaproto.NodeID {
 	p := newPlacer(brokers, r)
 	left := slices.Clone(replicas)
+	if len(left) > r.Replication { // The balancer may not have put the best rack first yet.
+		slices.SortStableFunc(left, func(a, b kafkaproto.NodeID) int { return cmp.Compare(p.rank(a), p.rank(b)) })
+	}
+
 	for len(left) > max(r.Replication, 1) {
 		worst := 0
 		for at := range left {
@@ -28,6 +33,14 @@ func Shrink(brokers []Broker, replicas, inSync []kafkaproto.NodeID, r Request) [
 		left = slices.Delete(left, worst, worst+1)
 	}
 	return left
+}
+
+// rank is that of a broker's rack in Request.LeaderRacks, or 0 if the broker is not registered.
+func (p *placer) rank(id kafkaproto.NodeID) int {
+	if s := p.slot(id); s != nil {
+		return s.rank
+	}
+	return 0
 }
 
 // burden is why the replica at a place could go, the weightiest reason first: more is worse.
