@@ -57,3 +57,29 @@ func (e *execution) checkLeaderRack(t *Topic, r ReassignPartition) error {
 	return kafkaproto.Faultf(kerr.PolicyViolation, "Broker %d cannot be the preferred leader of %s:%d, because %s prefers the rack of "+
 		"broker %d. Choose that broker, or change the topic's setting.", r.Replicas[0], t.Name, r.Partition, config.LeaderRacksKey, better)
 }
+
+// RackCheck returns the check for the registered brokers. It does not know their disks.
+func (i *Image) RackCheck() placement.RackCheck { return placement.NewRackCheck(i.candidates(nil)) }
+
+// checkListedRacks rejects a move out of a listed rack if the balancer would move a replica back there. As in
+// checkLeaderRack, the plans of Kafka's tools pass. A replica may always leave a broker that is unusable or filling.
+func (e *execution) checkListedRacks(t *Topic, r ReassignPartition) error {
+	racks := e.image.LeaderRacks(t.Config, e.env.Static)
+	if len(racks) == 0 || r.IfReplicas == nil || !e.layers.BrokerFlag("sluice.balancer.enable") {
+		return nil
+	}
+
+	back, found := placement.NewRackCheck(e.candidates()).Adds(racks, r.Replicas)
+	if !found {
+		return nil
+	}
+
+	rack, current := e.image.Node(back).Rack, t.Partitions[r.Partition].Target()
+	for _, b := range e.usable() {
+		if b.Rack == rack && slices.Contains(current, b.ID) && b.Disk.Pressure() == 0 {
+			return kafkaproto.Faultf(kerr.PolicyViolation, "Partition %s:%d cannot leave rack %q, because %s lists it and the balancer "+
+				"would move a replica back. Keep broker %d, or change the topic's setting.", t.Name, r.Partition, rack, config.LeaderRacksKey, b.ID)
+		}
+	}
+	return nil
+}

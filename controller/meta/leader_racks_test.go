@@ -1,11 +1,13 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
@@ -69,14 +71,23 @@ func TestReassignmentAgainstLeaderRacks(t *testing.T) {
 	for name, c := range map[string]struct {
 		to, seen ids
 		drained  bool
+		manual   bool
+		free     int64 // on broker 3, of 100
 		want     string
 	}{
 		"another leader":              {to: ids{2, 3, 1}, want: "POLICY_VIOLATION"},
 		"another leader in a drain":   {to: ids{2, 1, 3}, drained: true},
 		"a move by Sluice's tools":    {to: ids{4, 3, 2}, seen: ids{3, 2, 1}, want: "POLICY_VIOLATION"},
 		"a move by Kafka's tools":     {to: ids{4, 3, 2}},
-		"a move out of the racks":     {to: ids{4, 1}, seen: ids{3, 2, 1}},
-		"a move to the second choice": {to: ids{2, 4, 1}, seen: ids{3, 2, 1}},
+		"a move out of the racks":     {to: ids{4, 1}, seen: ids{3, 2, 1}, want: "POLICY_VIOLATION"},
+		"a move to the second choice": {to: ids{2, 4, 1}, seen: ids{3, 2, 1}, want: "POLICY_VIOLATION"},
+		"out of the second rack":      {to: ids{3, 4, 1}, seen: ids{3, 2, 1}, want: "POLICY_VIOLATION"},
+		"out of an unlisted rack":     {to: ids{3, 2, 4}, seen: ids{3, 2, 1}},
+		"to a single replica":         {to: ids{3}, seen: ids{3, 2, 1}},
+		"out by Kafka's tools":        {to: ids{4, 1}},
+		"out in a drain":              {to: ids{2, 4, 1}, seen: ids{3, 2, 1}, drained: true},
+		"out without the balancer":    {to: ids{4, 1}, seen: ids{3, 2, 1}, manual: true},
+		"out, and no space to return": {to: ids{2, 4, 1}, seen: ids{3, 2, 1}, free: 25},
 	} {
 		m := rackedMachine(t, feature.Level10)
 		m.do(t, CreateTopics{Topics: []NewTopic{{Name: "t", Partitions: 1, Replication: 3}}})
@@ -87,6 +98,9 @@ func TestReassignmentAgainstLeaderRacks(t *testing.T) {
 
 		checkErr(t, name, reassign(ids{3, 2, 1}, nil), "")
 		m.drain(t, 3, c.drained)
+		balancer := AlterOp{Name: "sluice.balancer.enable", Value: new(fmt.Sprint(!c.manual))}
+		m.do(t, AlterConfigs{Resources: []AlterResource{{Type: ResourceBroker, Ops: []AlterOp{balancer}}}})
+		m.env.Disks = map[kafkaproto.NodeID]placement.Disk{1: {Total: 100, Free: 90}, 3: {Total: 100, Free: cmp.Or(c.free, 90)}}
 		checkErr(t, name, reassign(c.to, c.seen), c.want)
 	}
 }

@@ -105,6 +105,9 @@ func (e *execution) reassign(
 		if err := e.checkLeaderRack(t, r); err != nil {
 			return p.Version, err
 		}
+		if err := e.checkListedRacks(t, r); err != nil {
+			return p.Version, err
+		}
 	}
 	changes.seen[pid] = true
 	next, ok := p.retarget(target)
