@@ -79,6 +79,7 @@ func (w *world) round(online []action, offline action) {
 		}
 	})
 	w.Healthy()
+	w.do("cluster rebalance --wait") // The balancer is off, so health advises this after replicas have left a listed rack.
 	w.NoProblems()
 	w.require(w.audit())
 	w.log("action: %s", offline.name)

@@ -268,3 +268,29 @@ func TestLeaderRacksWarningsAndRefusals(t *testing.T) {
 		s.await("orders", map[int32]int{2: 3})
 	})
 }
+
+// Without the balancer, health names what the command would change, also while a broker is down.
+func TestLeaderRacksByCommand(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := leaderStart(t, []string{"a", "b", "c"})
+		s.Sluice("topic create orders -p 2 -r 3")
+		s.Sluice("topic create single -p 1 -r 1 -c sluice.leader.racks=b")
+		s.Expect(5, `cannot leave rack "b", because sluice.leader.racks`, "partition move single/0 --to 1")
+
+		s.Sluice("config set broker sluice.balancer.enable=false")
+		s.Sluice("partition move single/0 --to 1 --wait")
+		cleared := s.Problem("leader_racks_unmet")
+		s.Sluice("cluster rebalance --wait")
+		cleared()
+		s.await("single", map[int32]int{2: 1})
+
+		// The best broker is down, so the command can neither elect it nor wait for it.
+		s.Healthy()
+		s.Stop(3)
+		s.Sluice("topic alter orders -c sluice.leader.racks=c,b")
+		cleared = s.Problem("leader_racks_unmet")
+		s.Sluice("cluster rebalance --wait")
+		cleared()
+		s.await("orders", map[int32]int{2: 2})
+	})
+}

@@ -76,6 +76,7 @@ func (e *env) rebalance(ctx context.Context, c *client, o *moveFlags) error {
 // settle waits until the moves are made, and no others are under way. That somebody else has changed one is
 // seen in the next plan.
 func (e *env) settle(ctx context.Context, c *client, moves []moveRow) error {
+	moves = slices.DeleteFunc(slices.Clone(moves), func(m moveRow) bool { return m.Degraded })
 	if err := e.arrived(ctx, c, moves); err != nil && codeOf(err) != exitConflict {
 		return err
 	}
@@ -124,7 +125,7 @@ func (e *env) follow(ctx context.Context, c *client, p planPage) error {
 	e.sayMoves(moves)
 	var elect []tp
 	for _, m := range moves {
-		if len(m.Added()) == 0 { // only the order is new
+		if len(m.Added()) == 0 && !m.Degraded { // only the order is new
 			elect = append(elect, tp{m.Topic, m.Partition})
 		}
 	}

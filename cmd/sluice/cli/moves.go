@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // moveRow is one partition's new replicas.
@@ -205,6 +207,18 @@ func (c *client) underway(ctx context.Context, moves []moveRow) (left int, elsew
 			topics = append(topics, m.Topic)
 		}
 	}
+
+	ranked := make(map[string]bool)
+	inPlace := func(m moveRow, replicas []int32) bool {
+		if !m.IsReordered(replicas) {
+			return slices.Equal(replicas, m.To)
+		}
+		if _, known := ranked[m.Topic]; !known {
+			ranked[m.Topic] = c.hasLeaderRacks(ctx, m.Topic)
+		}
+		return ranked[m.Topic]
+	}
+
 	err = c.each(ctx, func(b *kgo.Broker) error {
 		under := make(cluster.Reassignments)
 		if err := under.Load(ctx, b); err != nil {
@@ -219,7 +233,7 @@ func (c *client) underway(ctx context.Context, moves []moveRow) (left int, elsew
 			p := now[tp{m.Topic, m.Partition}]
 			if _, ok := under[m.Name()]; ok {
 				n++
-			} else if !m.IsDone(p.Replicas) {
+			} else if !inPlace(m, p.Replicas) {
 				elsewhere = fmt.Sprintf("%s is on broker %s, not on %s", m.Name(), orDash(ids(p.Replicas)), ids(m.To))
 			} else if len(p.ISR) < len(m.To) {
 				n++
@@ -229,6 +243,15 @@ func (c *client) underway(ctx context.Context, moves []moveRow) (left int, elsew
 		return nil
 	})
 	return left, elsewhere, err
+}
+
+// hasLeaderRacks reports whether the balancer is known to order a topic's replicas, which it does soon after a copy ends.
+func (c *client) hasLeaderRacks(ctx context.Context, topic string) bool {
+	all, err := c.adm.DescribeTopicConfigs(ctx, topic)
+	if err != nil || len(all) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(all[0].Configs, func(s kadm.Config) bool { return s.Key == config.LeaderRacksKey && s.MaybeValue() != "" })
 }
 
 // brokers are all that are up, or were when the client looked last; at least one.

@@ -26,6 +26,7 @@ func (n *Node) leaderRackProblems(img *meta.Image) []host.Problem {
 	}
 
 	all := unknownRacks(img, img.LeaderRacks(nil, n.o.Static), nil)
+	balances, check := n.config.Broker().Balancer.Enabled, img.RackCheck()
 	var unordered, kept []string
 	for t := range img.Topics() {
 		racks := img.LeaderRacks(t.Config, n.o.Static)
@@ -37,7 +38,12 @@ func (n *Node) leaderRackProblems(img *meta.Image) []host.Problem {
 		}
 
 		for i, p := range t.Partitions {
-			if _, better := img.BetterLeader(racks, p.Target()); better && p.Settled() {
+			_, unmet := img.BetterLeader(racks, p.Target())
+			if !balances { // The remedy is a command, so ask what that command would do.
+				unmet = check.Changes(racks, p.Target())
+			}
+
+			if unmet && p.Settled() && n.broker.View(t, int32(i)).Leader >= 0 { // Without a leader, nothing is reassigned.
 				unordered = append(unordered, fmt.Sprint(t.Name, "/", i))
 			} else if n.keepsFromRack(img, t, int32(i), racks) {
 				kept = append(kept, fmt.Sprint(t.Name, "/", i))
@@ -47,11 +53,11 @@ func (n *Node) leaderRackProblems(img *meta.Image) []host.Problem {
 
 	if len(unordered) > 0 {
 		remedy := "wait for the balancer; if this lasts, give all brokers and controllers the same default"
-		if !n.config.Broker().Balancer.Enabled {
+		if !balances {
 			remedy = `run "sluice cluster rebalance --wait", because sluice.balancer.enable is false`
 		}
 		all = append(all, host.Problem{
-			Kind: leaderRacksUnmet, Text: "preferred leaders do not follow " + config.LeaderRacksKey, Topics: unordered, Remedy: remedy,
+			Kind: leaderRacksUnmet, Text: "replica assignments do not follow " + config.LeaderRacksKey, Topics: unordered, Remedy: remedy,
 		})
 	}
 	if len(kept) > 0 {

@@ -76,7 +76,9 @@ func wholeDrain(v *cluster.View, sizes Sizes, brokers []int32) Plan {
 		c.Partitions[i].Moving = false
 	}
 	whole := placement.Next(c, l)
-	whole.Held = slices.DeleteFunc(whole.Held, func(h placement.Held) bool { return h.Why == placement.WhyNoMove || h.Why == placement.WhyBalanced })
+	whole.Held = slices.DeleteFunc(whole.Held, func(h placement.Held) bool {
+		return h.Why == placement.WhyNoMove || h.Why == placement.WhyBalanced || h.Why == placement.WhyLeaderRackFull
+	})
 	return planOf(whole, sizes)
 }
 

@@ -27,6 +27,9 @@ type Move struct {
 	// CopyBytes is the size of the new replicas, or -1 if it is unknown.
 	CopyBytes int64  `json:"copy_bytes"`
 	Why       string `json:"why"`
+	// Degraded marks a new order under sluice.leader.racks while a replica is out of sync. That replica may be down, so
+	// the caller must neither elect it nor wait for it.
+	Degraded bool `json:"-"`
 }
 
 // Sizes is the result of logdirs.Sizes.
@@ -40,13 +43,12 @@ func (m Move) Added() []int32 {
 	return slices.DeleteFunc(slices.Clone(m.To), func(id int32) bool { return slices.Contains(m.From, id) })
 }
 
-// IsDone reports whether a partition with these replicas is where the move sent it. After a move to other brokers, the
-// balancer may already have put them in the order of sluice.leader.racks.
-func (m Move) IsDone(replicas []int32) bool {
+// IsReordered reports whether a move to other brokers has reached them, but in another order.
+func (m Move) IsReordered(replicas []int32) bool {
 	isTarget := func(ids []int32) bool {
 		return slices.Equal(slices.Sorted(slices.Values(ids)), slices.Sorted(slices.Values(m.To)))
 	}
-	return slices.Equal(replicas, m.To) || !isTarget(m.From) && isTarget(replicas)
+	return !isTarget(m.From) && isTarget(replicas) && !slices.Equal(replicas, m.To)
 }
 
 // Weighed returns the move with its CopyBytes.

@@ -66,8 +66,17 @@ type Plan struct {
 // has been down, so none counts as lost.
 func Next(v *cluster.View, sizes Sizes, draining []int32) Plan {
 	limits := placement.DefaultLimits()
-	limits.AwayUnknown = true
-	return planOf(placement.Next(placementOf(v, sizes, draining), limits), sizes)
+	limits.AwayUnknown = v.Balances // Only a running balancer could disagree about the order.
+	plan := planOf(placement.Next(placementOf(v, sizes, draining), limits), sizes)
+
+	degraded := make(map[cluster.Name]bool)
+	for _, p := range v.Where(func(p *cluster.Partition) bool { return len(p.LeaderRacks) > 0 }) {
+		degraded[p.Name] = len(p.InSync) < len(p.Replicas)
+	}
+	for i, m := range plan.Moves {
+		plan.Moves[i].Degraded = degraded[m.Name()] && len(m.Added()) == 0
+	}
+	return plan
 }
 
 func planOf(next placement.Plan, sizes Sizes) Plan {
