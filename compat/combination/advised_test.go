@@ -3,6 +3,7 @@
 package combination
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,6 +50,9 @@ func (c *cell) insist(what string, err error) {
 func (c *cell) askHealth(faultIsOver bool) {
 	sites := []*site.Site{c.Site}
 	if m, ok := c.spare.(mirror); ok {
+		if faultIsOver {
+			c.insist("the standby's return to its source", within(m.copies))
+		}
 		sites = append(sites, m.Site)
 	}
 	for _, s := range sites {
@@ -58,6 +62,17 @@ func (c *cell) askHealth(faultIsOver bool) {
 			}
 		}
 	}
+}
+
+// copies returns an error while the standby reports a stall. That report outlasts the source's outage by a few retries,
+// and advises a promotion if it stands.
+func (m mirror) copies() error {
+	for _, f := range m.Health() {
+		if f.Kind == "mirror_stalled" {
+			return errors.New(f.Text)
+		}
+	}
+	return nil
 }
 
 // followAdvice runs the advised commands. After a takeover the operator first repeats the changes, as the manual says.
