@@ -36,6 +36,10 @@ type detoured struct {
 	last   uint64 // the index of the last entry that took the detour; 0 after a recall
 	oldest logEnd // an index that it has yet to acknowledge, and since when
 	resume uint64 // entries go directly until it has acknowledged this index
+
+	// The follower may trail by more than commitHistory covers, so it is compared with one commit point at a time.
+	awaited commitPoint
+	has     kafkaproto.Offset // it has acknowledged all records before this
 }
 
 // setDetour applies Spec.Detour. The caller holds mu, or is the only user.
@@ -101,7 +105,8 @@ func (r *replicated) mayDetour(f *detoured, p *group.Progress) bool {
 	if !member || !keepsUp || r.unfit[f.id] || !r.e.lives(node) {
 		return false
 	}
-	return r.g.Role().Ready && !r.g.Transferring() && !r.e.isStopping(node) && !r.e.isStopping(r.e.self)
+	reconfigures := r.changeAt > r.g.Commit()
+	return r.g.Role().Ready && !reconfigures && !r.g.Transferring() && !r.e.isStopping(node) && !r.e.isStopping(r.e.self)
 }
 
 // recall counts a follower's pending appends as lost, and has Raft repeat them directly. It reports whether there were
@@ -125,6 +130,9 @@ func (r *replicated) recall(f *detoured) bool {
 func (r *replicated) tickDetours() {
 	for _, peer := range *r.peers.Load() {
 		f, p := r.detouredOf(peer.ID), r.progressOf(peer.ID)
+		if p.Match >= f.awaited.index {
+			f.has, f.awaited = f.awaited.end, r.commits[0]
+		}
 		if p.Match >= f.last {
 			continue
 		}

@@ -83,7 +83,7 @@ func withDetour(t *testing.T, test func(l *slowLink, p *Partition)) {
 		f.mu.Unlock()
 
 		test(l, p)
-		f.same(1, 2, 3)
+		f.same(*p.rep.Load().voters.Load()...)
 	})
 }
 
@@ -118,6 +118,9 @@ func TestPendingAppendsAreRepeatedDirectly(t *testing.T) {
 		}, time.Millisecond},
 		"setting":  {func(l *slowLink, _ *Partition) { l.f.open(Spec{Replicas: on(1, 2, 3)}) }, time.Millisecond},
 		"transfer": {func(l *slowLink, p *Partition) { l.f.brokers[0].engine.Transfer(p.ID(), 2) }, time.Millisecond},
+		"reassignment": {func(l *slowLink, _ *Partition) {
+			l.f.open(Spec{Replicas: on(1, 2), Detour: true})
+		}, 3 * tickEvery},
 		"shutdown": {func(l *slowLink, _ *Partition) { l.f.brokers[0].engine.SetStopping([]kafkaproto.NodeID{1}) }, 2 * tickEvery},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,18 @@ import (
 // (KIP-392): its replica is in sync, has the log up to off, and of such replicas most; of equal ones the
 // highest number decides, as in Kafka. false: the reader stays here.
 func (p *Partition) Nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (kafkaproto.NodeID, bool) {
+	best, _ := p.nearest(near, off)
+	return best, best != noNode
+}
+
+// NearestIsDue reports whether Nearest will pick a broker within seconds, because the records before off are on the
+// Detour to it. The leader should then serve nothing: a reader that it serves stays ahead of that broker.
+func (p *Partition) NearestIsDue(near []kafkaproto.NodeID, off kafkaproto.Offset) bool {
+	_, due := p.nearest(near, off)
+	return due && off < p.HighWatermark()
+}
+
+func (p *Partition) nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (best kafkaproto.NodeID, due bool) {
 	r := p.rep.Load()
 	if r == nil {
 		return noNode, false
@@ -31,10 +43,20 @@ func (p *Partition) Nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (ka
 	r.g.Progress(func(id uint64, pr group.Progress) {
 		n, known := r.nodes[id]
 		better := known && could(n) && (pr.Match > most || pr.Match == most && n > best)
+		if !better {
+			return
+		}
+
 		// Under load a distant follower trails by more entries than Reaches looks at.
-		if better && (r.commits.reaches(pr.Match, off) || r.g.Reaches(pr.Match, off)) {
+		reaches := r.commits.reaches(pr.Match, off) || r.g.Reaches(pr.Match, off)
+		if r.detours != nil {
+			f := r.detouredOf(id)
+			reaches = reaches || off <= f.has
+			due = due || pr.Match < f.last
+		}
+		if reaches {
 			best, most = n, pr.Match
 		}
 	})
-	return best, best != noNode
+	return best, due
 }

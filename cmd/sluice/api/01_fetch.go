@@ -308,7 +308,8 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 		return notHere(p, part)
 	}
 	// A view is served by the leaders alone. Below the log start, a follower would send the client back here.
-	if op.near != nil && t.views == nil && part.offset >= p.LogStart() {
+	mayRedirect := op.near != nil && t.views == nil && part.offset >= p.LogStart()
+	if mayRedirect {
 		if n, ok := p.Nearest(op.near, part.offset); ok {
 			res.preferred, res.committed = &n, false
 			res.hw, res.lso, res.logStart = p.HighWatermark(), p.LastStable(), p.LogStart()
@@ -319,6 +320,10 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 		if err := diverged(p, part, res); err != nil || res.diverging != nil {
 			return err
 		}
+	}
+	if mayRedirect && p.NearestIsDue(op.near, part.offset) {
+		res.hw, res.lso, res.logStart = p.HighWatermark(), p.LastStable(), p.LogStart()
+		return nil
 	}
 	if t.views != nil {
 		return op.readView(res, t, p, left, first)
