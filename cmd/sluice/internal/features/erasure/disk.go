@@ -15,12 +15,19 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
 )
 
 // walTime bounds how long the write-ahead log keeps a copy (docs/contributing/write-ahead-log.md).
 const walTime = 2 * time.Minute
+
+const (
+	// trailTime is how far a healthy follower may trail the high watermark, if it is distant or replicates through the bucket.
+	trailTime = 3 * time.Second
+	trailPoll = 20 * time.Millisecond
+)
 
 const (
 	segmentExt       = ".log"
@@ -44,7 +51,7 @@ func (p *page) searchDisk(ctx context.Context, partition int32) {
 		case !p.isReplica(partition):
 		case log == nil:
 			p.doubt(partition, "replica", "it is offline")
-		case log.EndOffset() < end:
+		case !p.awaitEnd(ctx, log, end):
 			p.doubt(partition, "replica", "it is behind")
 		}
 	}
@@ -76,6 +83,16 @@ func (p *page) searchDisk(ctx context.Context, partition int32) {
 		const note = "it has removed records, perhaps of other keys"
 		p.add(ask.Finding{Partition: partition, Key: -1, Place: "write-ahead log", WithinMs: walTime.Milliseconds(), Note: note})
 	}
+}
+
+// awaitEnd reports whether a replica has the records before end, or receives them early in the page's time.
+func (p *page) awaitEnd(ctx context.Context, log *store.Log, end kafkaproto.Offset) bool {
+	for log.EndOffset() < end {
+		if p.env.Clock.Steady() > p.began+trailTime || task.Sleep(ctx, p.env.Clock, trailPoll) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (p *page) isReplica(partition int32) bool {
