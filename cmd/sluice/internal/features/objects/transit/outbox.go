@@ -30,9 +30,10 @@ const (
 	downloadFailed reason = "download"
 	timedOut       reason = "timeout"
 	overloaded     reason = "overload"
+	peerLost       reason = "peer" // the follower has stopped, or cannot be reached
 )
 
-var reasons = []reason{uploadFailed, downloadFailed, timedOut, overloaded}
+var reasons = []reason{uploadFailed, downloadFailed, timedOut, overloaded, peerLost}
 
 // object is one upload.
 type object struct {

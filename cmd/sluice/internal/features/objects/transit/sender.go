@@ -202,6 +202,9 @@ func (s *sender) fail(ctx context.Context, section *section, why reason, err err
 	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		why, err = timedOut, fmt.Errorf("an upload and its download took more than %v", deadline)
 	}
+	if errors.Is(err, transport.ErrUnreachable) || errors.Is(err, transport.ErrLost) {
+		why = peerLost
+	}
 	if why == uploadFailed {
 		s.crc.Store(false) // The server may have been replaced by one without the check.
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
@@ -90,16 +91,24 @@ func (s *Service) Problems() (problems []host.Problem) {
 	from.mu.Lock()
 	defer from.mu.Unlock()
 	now := from.Clock.Steady()
+	var followers []kafkaproto.NodeID
 	for to, l := range from.outbox.links {
-		if !l.usage.isLasting(now) {
-			continue
+		if l.usage.isLasting(now) {
+			followers = append(followers, to)
 		}
-		problems = append(problems, host.Problem{
-			Kind: "replication_direct",
-			Text: fmt.Sprintf("broker %d has sent records to broker %d directly for most of ten minutes, despite %s=bucket: %s",
-				from.Peers.Self(), to, config.ReplicationPathKey, l.usage.cause),
-			Remedy: "correct that cause, or remove the setting from the topics; until then their traffic crosses zones",
-		})
 	}
-	return problems
+	if len(followers) == 0 {
+		return problems
+	}
+
+	first, others := slices.Min(followers), ""
+	if len(followers) > 1 {
+		others = fmt.Sprintf(" (and %d more)", len(followers)-1)
+	}
+	return append(problems, host.Problem{
+		Kind: "replication_direct",
+		Text: fmt.Sprintf("broker %d has sent records to broker %d%s directly for most of ten minutes, despite %s=bucket: %s",
+			from.Peers.Self(), first, others, config.ReplicationPathKey, from.outbox.links[first].usage.cause),
+		Remedy: "correct that cause, or remove the setting from the topics; until then their traffic crosses zones",
+	})
 }

@@ -1,6 +1,7 @@
 package transit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,6 +17,12 @@ const (
 	sweepEvery = time.Minute
 	// sweepBatch is one page of a listing.
 	sweepBatch = 1000
+	// backlogPause replaces sweepEvery while the pages are full. It also exceeds the deadline.
+	backlogPause = 3 * deadline
+	// parallelDeletions removes objects far faster than brokers create them, and stays below a store's request limits.
+	parallelDeletions = 16
+	// standbyRounds is how long an inactive controller stays ready to take over the last deletions.
+	standbyRounds = 5
 )
 
 var errPageFull = errors.New("the listing has filled a page")
@@ -26,6 +33,7 @@ type sweeper struct {
 	*Options
 	store   *meteredStore
 	seen    []string     // in the last listing, sorted
+	unused  int          // rounds since a topic had the setting
 	failure atomic.Value // string: why the last round failed to delete an object
 }
 
@@ -34,20 +42,29 @@ func (s *sweeper) round(ctx context.Context) time.Duration {
 	failure := ""
 	defer func() { s.failure.Store(failure) }()
 
-	done := true
+	s.unused++
+	if s.InUse() {
+		s.unused = 0
+	}
+
+	done, pause := s.unused >= standbyRounds, sweepEvery
 	if s.Active() {
 		listed, err := s.list(ctx)
-		done = err == nil && len(listed) == 0
-		if err := s.deleteSeen(ctx, listed); err != nil && !errors.Is(err, bucket.ErrNotOwner) {
+		done = err == nil && len(listed) == 0 && s.unused > 0
+		switch err := s.deleteSeen(ctx, listed); {
+		case err == nil && len(listed) == sweepBatch:
+			pause = backlogPause
+		case err != nil && !errors.Is(err, bucket.ErrNotOwner):
 			failure = err.Error()
 		}
 		s.seen = listed
 	}
 
-	if done && !s.InUse() {
+	if done {
+		s.unused = 0
 		return task.Idle
 	}
-	return sweepEvery
+	return pause
 }
 
 func (s *sweeper) list(ctx context.Context) (keys []string, err error) {
@@ -67,15 +84,17 @@ func (s *sweeper) list(ctx context.Context) (keys []string, err error) {
 
 // deleteSeen deletes the objects that the previous listing also had, until one fails.
 func (s *sweeper) deleteSeen(running context.Context, listed []string) error {
-	for _, key := range listed {
-		if _, old := slices.BinarySearch(s.seen, key); !old {
-			continue
-		}
+	old := slices.DeleteFunc(slices.Clone(listed), func(key string) bool {
+		_, seen := slices.BinarySearch(s.seen, key)
+		return !seen
+	})
 
+	for keys := range slices.Chunk(old, parallelDeletions) {
 		ctx, cancel := task.WithTimeout(running, s.Clock, cleanupTimeout)
-		err := s.store.Delete(ctx, key)
+		errs := make([]error, len(keys))
+		task.Parallel(ctx, len(keys), func(i int) { errs[i] = s.store.Delete(ctx, keys[i]) })
 		cancel()
-		if err != nil {
+		if err := cmp.Or(errs...); err != nil {
 			return err
 		}
 	}
