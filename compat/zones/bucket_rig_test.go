@@ -2,7 +2,6 @@ package zones
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -25,17 +24,20 @@ const (
 	secret = "a value that the bucket must not show "
 )
 
-// zoned is three brokers in three racks.
+// zoned is three brokers with racks.
 type zoned struct{ *site.Site }
 
 // startZoned returns once the brokers may write to the store.
-func startZoned(t *testing.T, settings ...string) zoned {
+func startZoned(t *testing.T, settings ...string) zoned { return startInRacks(t, "123", settings...) }
+
+// startInRacks puts each broker into the rack "zone-" and its character of racks.
+func startInRacks(t *testing.T, racks string, settings ...string) zoned {
 	z := zoned{site.New(t, 3, cluster.Options{Overrides: slices.Concat([]string{
 		"default.replication.factor=3", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 		"group.initial.rebalance.delay.ms=0", "sluice.remote.owner.interval.ms=2000",
 	}, settings)})}
 	for i, b := range z.Brokers {
-		b.Override(fmt.Sprint("broker.rack=zone-", i+1))
+		b.Override("broker.rack=zone-" + racks[i:i+1])
 	}
 	z.Start()
 	z.awaitLeases()

@@ -5,6 +5,7 @@ package zones
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -18,18 +19,22 @@ import (
 	"github.com/sluicelog/sluice/log/remotetest"
 )
 
+const rackAware = "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"
+
 // cloud is a zoned cluster in a bubble, whose store takes 100 to 200 ms for a request.
 type cloud struct {
 	zoned
 	store *remotetest.Bucket
 }
 
-func inCloud(t *testing.T, test func(c cloud)) {
+func inCloud(t *testing.T, test func(c cloud)) { inCloudRacks(t, "123", test) }
+
+func inCloudRacks(t *testing.T, racks string, test func(c cloud)) {
 	bubble.Test(t, func(t *testing.T) {
 		store, settings := bubble.NewBucket()
 		c := cloud{store: store}
 		c.setFault(nil)
-		c.zoned = startZoned(t, settings...)
+		c.zoned = startInRacks(t, racks, append(settings, rackAware)...)
 		test(c)
 	})
 }
@@ -204,7 +209,7 @@ func TestHealthNamesALastingFallback(t *testing.T) {
 
 		c.trickle("t", 3*time.Minute)
 		cleared := c.Problem("replication_direct")
-		c.Expect(0, `has sent records to broker \d directly.*SlowDown`, "cluster health")
+		c.Expect(0, `has sent records to broker \d \(and 1 more\) directly.*SlowDown`, "cluster health")
 
 		c.Sluice("topic alter t -c sluice.replication.path=direct")
 		c.trickle("t", 2*time.Minute)
@@ -224,6 +229,12 @@ func TestControllerDeletesForgottenObjects(t *testing.T) {
 		c.setFault(nil)
 		c.awaitEmptyTransit(65 * time.Second)
 		cleared()
+
+		for n := range 3500 { // Three brokers create as many in five minutes.
+			c.store.SetObject(fmt.Sprint(bucket.TransitPrefix, "1/", n), nil)
+		}
+		c.Sluice("topic create u -p 1 -c " + throughBucket)
+		c.awaitEmptyTransit(2*time.Minute + 15*time.Second)
 	})
 }
 
@@ -317,5 +328,6 @@ func TestPathNeedsABucketAndRacks(t *testing.T) {
 		s.Sluice("topic create t")
 		s.Expect(1, "at least two racks.*broker.rack", "topic alter t -c "+throughBucket)
 		s.Expect(1, "direct, bucket", "topic alter t -c sluice.replication.path=s3")
+		s.Expect(2, "no cluster default", "config set broker "+throughBucket)
 	})
 }

@@ -23,6 +23,9 @@ func knownBrokerKey(name string) error {
 	if _, ok := config.BrokerKey(name); ok {
 		return nil
 	}
+	if name == config.ReplicationPathKey { // Other topic settings pass, because earlier releases accepted them.
+		return usagef("%s has no cluster default: set it with sluice topic alter", name)
+	}
 	if hint := suggest(name, keyNames(config.BrokerKeys())); hint != "" {
 		return usagef("unknown broker setting %q%s", name, hint)
 	}
