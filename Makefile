@@ -76,7 +76,7 @@ run: build ## a broker on localhost:9092 that keeps its data
 		--override sluice.schema.registry.port.fallback=true
 
 # Most tests have small heaps, so the garbage collector would run all the time.
-test: export GOGC ?= 400
+test race: export GOGC ?= 400
 test: ## the tests that need only Go, with whole clusters for the main job (FULL=1 for all seeds of the randomized ones)
 	@$(TEST) $(if $(FULL),,-short) $(PACKAGES)
 
@@ -120,14 +120,18 @@ schema: ## regenerate the request layouts from Kafka's message definitions (need
 tidy: ## go.mod and go.sum hold what is imported, no more
 	$(GO) mod tidy -diff
 
-RACE_PACKAGES = $(shell $(GO) list ./... | grep -v /compat/) ./compat/mainjob
+# The race detector makes a test that copies much data ten times slower. So it omits the slowest packages that have only
+# one goroutine, and the sweeps. kafkaproto/batch runs once, with its invariants.
+SEQUENTIAL_PACKAGES := /(kraft|service/manual|controller/placement|kafkaproto/feature|share/internal/window)$$
+SWEEPS := $(shell sed '/^\#/d' compat/sweeps.txt | paste -sd '|')
+RACE_PACKAGES = $(shell $(GO) list ./... | grep -vE '/compat/|/kafkaproto/batch$$|$(SEQUENTIAL_PACKAGES)') ./compat/mainjob
 RACE_TEST := $(TEST) -race -timeout 25m
 
 # By default, each test binary sleeps for a second before it exits.
 race: export GORACE ?= atexit_sleep_ms=0
 race race-build: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler)
-	@$(RACE_TEST) -short $(RACE_PACKAGES); status=$$?; \
+	@$(RACE_TEST) -short -skip '^($(SWEEPS))$$' $(RACE_PACKAGES); status=$$?; \
 	$(RACE_TEST) -tags $(TAG),invariants ./kafkaproto/batch || status=1; \
 	$(if $(RACE_SAMPLE_PACKAGES),$(RACE_TEST) -count=1 -run '$(RACE_SAMPLE)' -skip OnBinary $(RACE_SAMPLE_PACKAGES) &&) exit $$status
 
