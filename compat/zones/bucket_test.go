@@ -231,7 +231,7 @@ func TestControllerDeletesForgottenObjects(t *testing.T) {
 		cleared()
 
 		for n := range 3500 { // Three brokers create as many in five minutes.
-			c.store.SetObject(fmt.Sprint(bucket.TransitPrefix, "1/", n), nil)
+			c.store.SetObject(fmt.Sprint(bucket.TransitPrefix, "1/", n), []byte("left"))
 		}
 		c.Sluice("topic create u -p 1 -c " + throughBucket)
 		c.awaitEmptyTransit(2*time.Minute + 15*time.Second)
