@@ -234,7 +234,7 @@ func TestControllerDeletesForgottenObjects(t *testing.T) {
 			c.store.SetObject(fmt.Sprint(bucket.TransitPrefix, "1/", n), []byte("left"))
 		}
 		c.Sluice("topic create u -p 1 -c " + throughBucket)
-		c.awaitEmptyTransit(2*time.Minute + 15*time.Second)
+		c.awaitEmptyTransit(3 * time.Minute)
 	})
 }
 

@@ -17,7 +17,7 @@ const (
 	sweepEvery = time.Minute
 	// sweepBatch is one page of a listing.
 	sweepBatch = 1000
-	// backlogPause replaces sweepEvery while the pages are full. It also exceeds the deadline.
+	// backlogPause replaces sweepEvery after a full page. It also exceeds the deadline.
 	backlogPause = 3 * deadline
 	// parallelDeletions removes objects far faster than brokers create them, and stays below a store's request limits.
 	parallelDeletions = 16
@@ -52,7 +52,7 @@ func (s *sweeper) round(ctx context.Context) time.Duration {
 		listed, err := s.list(ctx)
 		done = err == nil && len(listed) == 0 && s.unused > 0
 		switch err := s.deleteSeen(ctx, listed); {
-		case err == nil && len(listed) == sweepBatch:
+		case err == nil && max(len(listed), len(s.seen)) == sweepBatch:
 			pause = backlogPause
 		case err != nil && !errors.Is(err, bucket.ErrNotOwner):
 			failure = err.Error()
