@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/salvage"
 )
 
@@ -88,6 +89,34 @@ func TestPlanIgnoresTheOutdatedVotersOfALearner(t *testing.T) {
 		s.Assignments[0].State.Replicas = []meta.Replica{{ID: 4, Node: 1}, {ID: 6, Node: 2}, {ID: c.self, Node: 3, State: meta.ReplicaHealing}}
 		if p, err := NewPlan([]*Survey{s}, Facts{Lost: c.lost}); err != nil || len(p.Steps) != c.steps {
 			t.Errorf("%+v: plan %+v: %v", c, p, err)
+		}
+	}
+}
+
+// Broker 4 had a replica, and all three current ones are lost.
+func TestPlanReturnsToGivenUpRecordsOnlyOnRequest(t *testing.T) {
+	run := salvage.Range{Start: 8, End: 23}
+	for _, c := range []struct {
+		suffix string
+		rewind []string
+		want   kafkaproto.NodeID
+	}{{lostSuffix, nil, -1}, {lostSuffix, []string{"t-0"}, 4}, {damagedSuffix, nil, 4}} {
+		s := surveyOf(4, salvage.Copy{})
+		id := s.Assignments[0].ID
+		delete(s.Copies, id.String())
+		s.Level = feature.Level6
+		s.Others = []salvage.Copy{{
+			ID: id, Directory: "t-0.1" + c.suffix, Start: run.Start, End: run.End, KnownEnd: run.End, Term: 1, LastTerm: 1,
+			Runs: []salvage.Range{run}, Terms: []salvage.TermRange{{Range: run, Term: 1}},
+		}}
+
+		p, err := NewPlan([]*Survey{s}, Facts{Lost: []kafkaproto.NodeID{1, 2, 3, 5}, Rewind: c.rewind})
+		if err != nil {
+			t.Fatal(err)
+		}
+		step := p.Steps[slices.IndexFunc(p.Steps, func(s Step) bool { return s.Partition == "t-0" })]
+		if step.Broker != c.want || c.want < 0 && !strings.Contains(step.Note, "--rewind t-0") {
+			t.Errorf("%+v: the step is %+v", c, step)
 		}
 	}
 }

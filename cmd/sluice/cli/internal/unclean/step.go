@@ -89,6 +89,16 @@ func (p *Plan) eligible(a assignment, c *candidate) bool {
 	return known || c.Interrupted || !strings.HasSuffix(c.Directory, lostSuffix) || p.rewinds(a) || p.adopts(a.ID.Topic)
 }
 
+// mayBeReplaced reports whether a copy was given up by an earlier recovery, and its broker has since lost the replica in a
+// reassignment. Unless another copy shows the later history, its records may have been deleted, or their offsets reused.
+func (p *Plan) mayBeReplaced(a assignment, c *candidate, copies []*candidate) bool {
+	_, assigned := a.State.ReplicaOn(c.broker)
+	if assigned || !strings.HasSuffix(c.Directory, lostSuffix) || c.Interrupted || p.rewinds(a) || p.adopts(a.ID.Topic) {
+		return false
+	}
+	return !slices.ContainsFunc(copies, func(other *candidate) bool { return other.inUse && other.newestTerm() > 0 })
+}
+
 // choose returns the copy with the longest run of records from start on that no later leader has replaced. With
 // joined, only a run that holds start counts.
 func (p *Plan) choose(a assignment, copies []*candidate, start kafkaproto.Offset, joined bool) (chosen *candidate, kept salvage.Range) {
@@ -106,7 +116,7 @@ func (p *Plan) choose(a assignment, copies []*candidate, start kafkaproto.Offset
 		return merit(c) > merit(chosen) || merit(c) == merit(chosen) && salvage.Separates(chosen.Term, c.Term)
 	}
 	for _, c := range copies {
-		if !p.eligible(a, c) {
+		if !p.eligible(a, c) || !joined && p.mayBeReplaced(a, c, copies) {
 			continue
 		}
 		if _, assigned := a.State.ReplicaOn(c.broker); assigned && c.inUse && kept.Len() == 0 && (chosen == nil || winsTie(c)) {
@@ -167,6 +177,9 @@ func (p *Plan) step(a assignment) Step {
 	case chosen == nil:
 		s.Note = fmt.Sprintf("its replicas were on brokers %v; once one of them has rejoined, stop it and recover its data directory",
 			a.State.Nodes())
+		if slices.ContainsFunc(copies, func(c *candidate) bool { return p.mayBeReplaced(a, c, copies) }) {
+			s.Note += fmt.Sprintf("; --rewind %s continues from records that an earlier recovery gave up", s.Partition)
+		}
 		return s
 	case kept.Len() == 0: // no record is left, so offsets need not be reused
 		kept = salvage.Range{Start: s.KnownEnd, End: s.KnownEnd}
