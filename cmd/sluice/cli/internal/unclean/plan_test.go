@@ -95,19 +95,28 @@ func TestPlanIgnoresTheOutdatedVotersOfALearner(t *testing.T) {
 
 // Broker 4 had a replica, and all three current ones are lost.
 func TestPlanReturnsToGivenUpRecordsOnlyOnRequest(t *testing.T) {
+	const recovered = 2_000_000 // a replica id that only a recovery reaches
 	run := salvage.Range{Start: 8, End: 23}
 	for _, c := range []struct {
-		suffix string
-		rewind []string
-		want   kafkaproto.NodeID
-	}{{lostSuffix, nil, -1}, {lostSuffix, []string{"t-0"}, 4}, {damagedSuffix, nil, 4}} {
+		suffix      string
+		nextReplica uint64
+		term        uint64
+		rewind      []string
+		want        kafkaproto.NodeID
+	}{
+		{lostSuffix, recovered, 1, nil, -1},
+		{lostSuffix, recovered, 1, []string{"t-0"}, 4},
+		{lostSuffix, recovered, 1 + salvage.TermGap, nil, 4},
+		{lostSuffix, 4, 1, nil, 4},
+		{damagedSuffix, recovered, 1, nil, 4},
+	} {
 		s := surveyOf(4, salvage.Copy{})
 		id := s.Assignments[0].ID
 		delete(s.Copies, id.String())
-		s.Level = feature.Level6
+		s.Level, s.Assignments[0].State.NextReplica = feature.Level6, c.nextReplica
 		s.Others = []salvage.Copy{{
-			ID: id, Directory: "t-0.1" + c.suffix, Start: run.Start, End: run.End, KnownEnd: run.End, Term: 1, LastTerm: 1,
-			Runs: []salvage.Range{run}, Terms: []salvage.TermRange{{Range: run, Term: 1}},
+			ID: id, Directory: "t-0.1" + c.suffix, Start: run.Start, End: run.End, KnownEnd: run.End, Term: c.term, LastTerm: c.term,
+			Runs: []salvage.Range{run}, Terms: []salvage.TermRange{{Range: run, Term: c.term}},
 		}}
 
 		p, err := NewPlan([]*Survey{s}, Facts{Lost: []kafkaproto.NodeID{1, 2, 3, 5}, Rewind: c.rewind})

@@ -89,11 +89,15 @@ func (p *Plan) eligible(a assignment, c *candidate) bool {
 	return known || c.Interrupted || !strings.HasSuffix(c.Directory, lostSuffix) || p.rewinds(a) || p.adopts(a.ID.Topic)
 }
 
-// mayBeReplaced reports whether a copy was given up by an earlier recovery, and its broker has since lost the replica in a
-// reassignment. Unless another copy shows the later history, its records may have been deleted, or their offsets reused.
+// mayBeReplaced reports whether a copy may have been given up by an earlier recovery, and its broker has since lost the
+// replica in a reassignment. Unless another copy shows the later history, its offsets may have been deleted or reused.
 func (p *Plan) mayBeReplaced(a assignment, c *candidate, copies []*candidate) bool {
 	_, assigned := a.State.ReplicaOn(c.broker)
 	if assigned || !strings.HasSuffix(c.Directory, lostSuffix) || c.Interrupted || p.rewinds(a) || p.adopts(a.ID.Topic) {
+		return false
+	}
+	// A broker gives the same suffix to what may be the last copy of the current history.
+	if !a.State.WasRecovered() || salvage.Separates(0, c.newestTerm()) {
 		return false
 	}
 	return !slices.ContainsFunc(copies, func(other *candidate) bool { return other.inUse && other.newestTerm() > 0 })
@@ -158,6 +162,7 @@ func (p *Plan) step(a assignment) Step {
 	}
 	s.KnownEnd = max(s.KnownEnd, s.KnownStart)
 	chosen, kept, backup := p.chooseWith(up, a, copies, s.KnownStart)
+	doubtful := slices.IndexFunc(copies, func(c *candidate) bool { return p.mayBeReplaced(a, c, copies) })
 	switch unseen := p.unseen(a); {
 	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2:
 		// A backup cannot tell whether failover is enabled now, or which replica is eligible.
@@ -174,12 +179,14 @@ func (p *Plan) step(a assignment) Step {
 		s.Note = fmt.Sprintf("the records before offset %d are only in objects without a manifest; put that back, use sluice cluster restore, "+
 			"or give them up with --without-bucket", p.facts.Bucket[a.ID].Unlisted)
 		return s
+	case kept.Len() == 0 && doubtful >= 0:
+		s.Note = fmt.Sprintf("broker %d has %s, whose records may have been deleted or replaced after an earlier recovery; "+
+			"continue from them with --rewind %s, or move that directory away to continue without them",
+			copies[doubtful].broker, copies[doubtful].Directory, s.Partition)
+		return s
 	case chosen == nil:
 		s.Note = fmt.Sprintf("its replicas were on brokers %v; once one of them has rejoined, stop it and recover its data directory",
 			a.State.Nodes())
-		if slices.ContainsFunc(copies, func(c *candidate) bool { return p.mayBeReplaced(a, c, copies) }) {
-			s.Note += fmt.Sprintf("; --rewind %s continues from records that an earlier recovery gave up", s.Partition)
-		}
 		return s
 	case kept.Len() == 0: // no record is left, so offsets need not be reused
 		kept = salvage.Range{Start: s.KnownEnd, End: s.KnownEnd}
