@@ -27,6 +27,18 @@ func TestTrailingFollowerServesItsRack(t *testing.T) {
 
 		c.Sluice("topic erase t nobody --check")
 		s.verify()
+
+		// No later commit wakes this fetch.
+		idle := kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtEnd().Relative(-1)}})
+		producer := c.Connect(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for range 2 {
+			c.Must(producer.ProduceSync(c.T.Context(), &kgo.Record{Topic: "t", Key: []byte("burst")}).FirstErr())
+		}
+		began := time.Now()
+		c.Must(c.Connect(idle, kgo.Rack("zone-2"), kgo.FetchMaxWait(10*time.Second)).PollFetches(c.T.Context()).Err())
+		if took := time.Since(began); took > 2*time.Second {
+			c.T.Errorf("the last record of a burst took %v", took)
+		}
 	})
 }
 

@@ -105,7 +105,7 @@ func (r *replicated) mayDetour(f *detoured, p *group.Progress) bool {
 	if !member || !keepsUp || r.unfit[f.id] || !r.e.lives(node) {
 		return false
 	}
-	reconfigures := r.changeAt > r.g.Commit()
+	reconfigures := r.changeAt > r.g.Commit() || len(r.g.Conf().VotersOutgoing) > 0
 	return r.g.Role().Ready && !reconfigures && !r.g.Transferring() && !r.e.isStopping(node) && !r.e.isStopping(r.e.self)
 }
 

@@ -322,6 +322,7 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 		}
 	}
 	if mayRedirect && p.NearestIsDue(op.near, part.offset) {
+		op.endWaitAfter(nearestLook)
 		res.hw, res.lso, res.logStart = p.HighWatermark(), p.LastStable(), p.LogStart()
 		return nil
 	}

@@ -18,16 +18,24 @@ import (
 type fetchLoads struct {
 	pending bool                // in the current evaluation
 	awaited map[*fetchPart]bool // a notification is outstanding
-	backoff clock.Timer         // set once a load has failed
+	backoff clock.Timer         // set by endWaitAfter
 }
 
 // backOff delays the response that reports a failed load, because clients repeat the fetch at once. The records of
 // other partitions end the wait. The caller holds the op's lock.
 func (op *fetchOp) backOff() {
-	if l := &op.loads; op.watch != nil && l.backoff == nil { // park evaluates once more
-		l.backoff = op.b.Clock.AfterFunc(segment.UnavailableBackoff, func() { op.evaluate(true) })
-	}
+	op.endWaitAfter(segment.UnavailableBackoff)
 	op.loads.pending = true
+}
+
+// nearestLook is how soon a consumer fetches again if it waits for a follower, whose progress wakes no fetch.
+const nearestLook = 100 * time.Millisecond
+
+// endWaitAfter shortens the wait of a parked fetch, unless that has been done. The caller holds the op's lock.
+func (op *fetchOp) endWaitAfter(d time.Duration) {
+	if l := &op.loads; op.watch != nil && l.backoff == nil { // park evaluates once more
+		l.backoff = op.b.Clock.AfterFunc(d, func() { op.evaluate(true) })
+	}
 }
 
 // awaitLoad evaluates a parked fetch again when a partition's load has ended. The caller holds the op's lock.
