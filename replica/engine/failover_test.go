@@ -110,6 +110,26 @@ func TestFailoverAndReturn(t *testing.T) {
 	})
 }
 
+func TestReturningReplicaRejectsNoWrite(t *testing.T) {
+	onPair(t, func(t *testing.T, r *pairRig) {
+		r.fail(1)
+		r.commit(20).Done(true)
+		p := r.leader(1)
+		mustCommit(t, p, "on one")
+
+		r.heal(1)
+		for range 300 {
+			if _, err := p.Append(oneRecord("x"), AppendOptions{All: true, NowMs: testNow}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(tickEvery / 10)
+		}
+		if inSync := p.Leadership().InSync; len(inSync) != 2 {
+			t.Errorf("only %v are in sync", inSync)
+		}
+	})
+}
+
 func TestBarrierVoidsDelayedGrant(t *testing.T) {
 	onPair(t, func(_ *testing.T, r *pairRig) {
 		r.fail(1)

@@ -64,7 +64,6 @@ type logEnd struct {
 // lookAtLag notes which replicas have everything that there was a tick ago, and tells when the set of
 // those in sync has changed. The caller holds mu and leads.
 func (r *replicated) lookAtLag(after *after) {
-	var inSync []kafkaproto.NodeID
 	var last, committed uint64
 	in := make(map[kafkaproto.NodeID]bool, len(r.nodes))
 	r.g.Progress(func(id uint64, p group.Progress) {
@@ -83,13 +82,36 @@ func (r *replicated) lookAtLag(after *after) {
 		if id == r.self || p.Active {
 			r.heardAt[id] = r.ticks
 		}
-		if at, ok := r.caughtAt[id]; ok && known && !p.Learner && !r.unfit[id] && r.ticks-at <= r.e.lagTicks {
+		if known && r.isInSync(id, &p) {
 			in[node] = true
 		}
 	})
 	r.note()
 	r.lastAt = last
 	r.commits.add(commitPoint{index: committed, end: r.g.HighWatermark()})
+	r.setInSync(in, after)
+}
+
+func (r *replicated) isInSync(id uint64, p *group.Progress) bool {
+	at, ok := r.caughtAt[id]
+	return ok && !p.Learner && !r.unfit[id] && r.ticks-at <= r.e.lagTicks
+}
+
+// admitVoters adds promoted replicas to the ISR without waiting for the next tick. The quorum has risen, so acks=all
+// would be rejected meanwhile, and some clients then pause for seconds. The caller holds mu and is a ready leader.
+func (r *replicated) admitVoters(after *after) {
+	in, was := make(map[kafkaproto.NodeID]bool, len(r.nodes)), r.lead.Load().InSync
+	r.g.Progress(func(id uint64, p group.Progress) {
+		if node, known := r.nodes[id]; known && (slices.Contains(was, node) || r.isInSync(id, &p)) {
+			in[node] = true
+		}
+	})
+	r.setInSync(in, after)
+}
+
+// setInSync publishes the voters among some brokers as the ISR. The caller holds mu.
+func (r *replicated) setInSync(in map[kafkaproto.NodeID]bool, after *after) {
+	var inSync []kafkaproto.NodeID
 	for _, n := range *r.voters.Load() {
 		if in[n] {
 			inSync = append(inSync, n)

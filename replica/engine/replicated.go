@@ -385,6 +385,9 @@ func (r *replicated) publish(out *group.Output, after *after) {
 	if out.Conf != nil {
 		r.reported = false
 		r.setMembers()
+		if out.Role.Ready && !out.RoleChanged {
+			r.admitVoters(after)
+		}
 		maps.DeleteFunc(r.transfers, func(id uint64, _ *transfer) bool { return !r.throttles(id) })
 		after.add(r.p.wake)
 	}
