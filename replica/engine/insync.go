@@ -143,6 +143,17 @@ func (r *replicated) enough(code *kerr.Error) error {
 	return nil
 }
 
+// enoughToAppend confirms a shortage under the lock, because a change of voters publishes the quorum before the ISR.
+func (r *replicated) enoughToAppend() error {
+	if r.enough(kerr.NotEnoughReplicas) == nil {
+		return nil
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.enough(kerr.NotEnoughReplicas)
+}
+
 // required is the number of replicas that acks=all needs now. Where failover is possible, a write waits for it.
 func (r *replicated) required() int {
 	if r.failover.ready.Load() {

@@ -192,7 +192,7 @@ func (p *Partition) Append(b batch.Batch, o AppendOptions) (AppendResult, error)
 		return AppendResult{}, err
 	}
 	if r := p.rep.Load(); r != nil && o.All {
-		if err := r.enough(kerr.NotEnoughReplicas); err != nil { // before anything is written (ruling 14)
+		if err := r.enoughToAppend(); err != nil { // before anything is written (ruling 14)
 			return AppendResult{}, err
 		}
 	}

@@ -89,6 +89,7 @@ func (r *replicated) reconcile() {
 	}
 	var changes []pb.ConfChangeSingle
 	for _, id := range promote {
+		r.caughtAt[id] = r.ticks // At a distance, lookAtLag would see that only after the promotion.
 		changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeAddNode, NodeID: id})
 	}
 	for _, id := range demote {
