@@ -162,7 +162,11 @@ func (p *Plan) step(a assignment) Step {
 	}
 	s.KnownEnd = max(s.KnownEnd, s.KnownStart)
 	chosen, kept, backup := p.chooseWith(up, a, copies, s.KnownStart)
-	doubtful := slices.IndexFunc(copies, func(c *candidate) bool { return p.mayBeReplaced(a, c, copies) })
+	doubtful := slices.IndexFunc(copies, func(c *candidate) bool {
+		isUsable := func(r salvage.Range) bool { return r.Within(s.KnownStart, c.valid).Len() > 0 }
+		return p.mayBeReplaced(a, c, copies) && p.eligible(a, c) && slices.ContainsFunc(c.Runs, isUsable)
+	})
+	isUploaded := up.Manifest != nil && up.Pointer.End > s.KnownStart // A replica's broker continues from the bucket.
 	switch unseen := p.unseen(a); {
 	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2:
 		// A backup cannot tell whether failover is enabled now, or which replica is eligible.
@@ -179,7 +183,7 @@ func (p *Plan) step(a assignment) Step {
 		s.Note = fmt.Sprintf("the records before offset %d are only in objects without a manifest; put that back, use sluice cluster restore, "+
 			"or give them up with --without-bucket", p.facts.Bucket[a.ID].Unlisted)
 		return s
-	case kept.Len() == 0 && doubtful >= 0:
+	case kept.Len() == 0 && doubtful >= 0 && !isUploaded:
 		s.Note = fmt.Sprintf("broker %d has %s, whose records may have been deleted or replaced after an earlier recovery; "+
 			"continue from them with --rewind %s, or move that directory away to continue without them",
 			copies[doubtful].broker, copies[doubtful].Directory, s.Partition)
