@@ -18,9 +18,11 @@ var layouts = []struct{ between, toFirst time.Duration }{
 	{between: 2 * time.Millisecond},
 }
 
+func (w *World) isDistant() bool { return w.seed/pairSeeds == distantSeeds/pairSeeds }
+
 // distance returns the time that a packet travels even without a fault.
 func (w *World) distance(p transport.Packet) time.Duration {
-	if w.seed/pairSeeds != distantSeeds/pairSeeds {
+	if !w.isDistant() {
 		return 0
 	}
 

@@ -404,7 +404,10 @@ func (w *World) quiet() {
 	}
 	// Each renewal of a broker's settings wakes the controller briefly, and a queue or a backup wakes a leader. An upload
 	// after a late compaction is a write, followed by 10 ticks.
-	const grace = 15
+	grace := 15
+	if w.isDistant() { // Each renewal lasts a round trip, so those of four brokers can follow each other for seconds.
+		grace = 100
+	}
 	active := 0
 	if w.bucket != nil {
 		active = 1 // the owner's tokens keep the metadata log active
