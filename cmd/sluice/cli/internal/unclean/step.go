@@ -103,6 +103,21 @@ func (p *Plan) mayBeReplaced(a assignment, c *candidate, copies []*candidate) bo
 	return !slices.ContainsFunc(copies, func(other *candidate) bool { return other.inUse && other.newestTerm() > 0 })
 }
 
+// doubtful returns a copy that has records from start on and is passed over only because of mayBeReplaced, or nil.
+func (p *Plan) doubtful(a assignment, copies []*candidate, up Uploaded, start kafkaproto.Offset) *candidate {
+	if up.Manifest != nil && up.Pointer.End > start { // A replica's broker continues from the bucket.
+		return nil
+	}
+
+	for _, c := range copies {
+		isUsable := func(r salvage.Range) bool { return r.Within(start, c.valid).Len() > 0 }
+		if p.mayBeReplaced(a, c, copies) && p.eligible(a, c) && slices.ContainsFunc(c.Runs, isUsable) {
+			return c
+		}
+	}
+	return nil
+}
+
 // choose returns the copy with the longest run of records from start on that no later leader has replaced. With
 // joined, only a run that holds start counts.
 func (p *Plan) choose(a assignment, copies []*candidate, start kafkaproto.Offset, joined bool) (chosen *candidate, kept salvage.Range) {
@@ -162,11 +177,7 @@ func (p *Plan) step(a assignment) Step {
 	}
 	s.KnownEnd = max(s.KnownEnd, s.KnownStart)
 	chosen, kept, backup := p.chooseWith(up, a, copies, s.KnownStart)
-	doubtful := slices.IndexFunc(copies, func(c *candidate) bool {
-		isUsable := func(r salvage.Range) bool { return r.Within(s.KnownStart, c.valid).Len() > 0 }
-		return p.mayBeReplaced(a, c, copies) && p.eligible(a, c) && slices.ContainsFunc(c.Runs, isUsable)
-	})
-	isUploaded := up.Manifest != nil && up.Pointer.End > s.KnownStart // A replica's broker continues from the bucket.
+	doubtful := p.doubtful(a, copies, up, s.KnownStart)
 	switch unseen := p.unseen(a); {
 	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2:
 		// A backup cannot tell whether failover is enabled now, or which replica is eligible.
@@ -183,10 +194,10 @@ func (p *Plan) step(a assignment) Step {
 		s.Note = fmt.Sprintf("the records before offset %d are only in objects without a manifest; put that back, use sluice cluster restore, "+
 			"or give them up with --without-bucket", p.facts.Bucket[a.ID].Unlisted)
 		return s
-	case kept.Len() == 0 && doubtful >= 0 && !isUploaded:
+	case kept.Len() == 0 && doubtful != nil:
 		s.Note = fmt.Sprintf("broker %d has %s, whose records may have been deleted or replaced after an earlier recovery; "+
 			"continue from them with --rewind %s, or move that directory away to continue without them",
-			copies[doubtful].broker, copies[doubtful].Directory, s.Partition)
+			doubtful.broker, doubtful.Directory, s.Partition)
 		return s
 	case chosen == nil:
 		s.Note = fmt.Sprintf("its replicas were on brokers %v; once one of them has rejoined, stop it and recover its data directory",
