@@ -51,7 +51,7 @@ type Confirmer struct {
 	closed     bool
 	onFindings func() // may be nil
 
-	replacing sync.Map // from *store.Log to the offset up to which MayReplace has checked it
+	replacing sync.Map // from *store.Log to its latest *replaceCheck
 }
 
 // replica is what a Confirmer knows of one log.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sort"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -20,6 +21,12 @@ const replaceResultLasts = 5 * time.Second
 
 var errCopyDisabled = errors.New("an object is missing or corrupt, and uploads are paused")
 
+// replaceCheck is a running or recent check of a log's records before end.
+type replaceCheck struct {
+	end    kafkaproto.Offset
+	passed atomic.Bool
+}
+
 // MayReplace reports whether a snapshot may replace a follower's log. A snapshot omits uploaded records, and a follower that
 // was down has not seen the manifest that marks their object as bad. So the follower first reads the snapshot's manifest and
 // supplies what it has of such objects. That happens in the background, and the caller must ask again.
@@ -32,15 +39,23 @@ func (c *Confirmer) MayReplace(l *store.Log, m *store.Manifest) bool {
 	if m.Remote.State != bucket.Tiered || from >= min(omitted, end) {
 		return true
 	}
-	if checked, asked := c.replacing.LoadOrStore(l, from); asked {
-		return l.Gate().Allows(gate.CopyUpTo("object storage", min(omitted, end), checked.(kafkaproto.Offset)))
+	if found, asked := c.replacing.Load(l); asked {
+		last := found.(*replaceCheck)
+		if !last.passed.Load() {
+			return false
+		}
+		// Entries that were in flight can extend the log after its check. Their records need a new check.
+		if l.Gate().Allows(gate.CopyUpTo("object storage", min(omitted, end), last.end)) {
+			return true
+		}
 	}
-	pointer := m.Remote
+	pointer, check := m.Remote, &replaceCheck{end: end}
+	c.replacing.Store(l, check)
 	c.tasks.Go(func(ctx context.Context) {
-		defer c.replacing.Delete(l)
+		defer c.replacing.CompareAndDelete(l, check)
 		err := c.supplyWithin(ctx, l, pointer, from, end)
 		if err == nil {
-			c.replacing.Store(l, end)
+			check.passed.Store(true)
 		} else if ctx.Err() == nil {
 			c.o.Logger.Warn("this replica may have the only copy of some uploaded records, so it keeps them and does not catch up; "+
 				"see sluice remote status", "partition", l.TP().String(), "error", err)
