@@ -1,12 +1,15 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/history"
 	rig "github.com/sluicelog/sluice/compat/internal/site"
@@ -26,14 +29,70 @@ func (w *world) storeOutage() fault {
 	if w.store == nil {
 		return w.kill()
 	}
-	w.store.Fail()
 	f := fault{what: "the store is unavailable", lasts: w.upTo(6 * time.Second), goesOn: true, undo: w.store.Heal}
-	if w.rng.IntN(2) == 0 {
-		one := w.some(1)[0]
-		w.brokers[one].Kill()
-		f.what, f.undo = fmt.Sprintf("%s, and kill -9 of %d", f.what, one), func() { w.start(one); w.store.Heal() }
+	if w.rng.IntN(2) != 0 {
+		w.store.Fail()
+		return f
 	}
+
+	// A follower that needs a snapshot after the previous fault cannot get it without the store, and would be a second
+	// failed replica. It may still be in the ISR, so health does not show it.
+	if err := until("caught up", w.followersCatchUp()); err != nil {
+		w.t.Error(err)
+	}
+
+	w.store.Fail()
+	one := w.some(1)[0]
+	w.brokers[one].Kill()
+	f.what, f.undo = fmt.Sprintf("%s, and kill -9 of %d", f.what, one), func() { w.start(one); w.store.Heal() }
 	return f
+}
+
+// followersCatchUp returns a check that every replica of the lasting topic has the records that were committed at its first call.
+func (w *world) followersCatchUp() func(context.Context) error {
+	var ends kadm.ListedOffsets
+	return func(ctx context.Context) error {
+		client, err := kgo.NewClient(kgo.SeedBrokers(w.seeds...))
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		admin := kadm.NewClient(client)
+
+		if ends == nil {
+			listed, err := admin.ListEndOffsets(ctx, lasting)
+			if err = errors.Join(err, listed.Error()); err != nil {
+				return err
+			}
+			ends = listed
+		}
+
+		topics, err := admin.ListTopics(ctx, lasting)
+		err = errors.Join(err, topics.Error())
+		topics.EachPartition(func(p kadm.PartitionDetail) {
+			for _, id := range p.Replicas {
+				err = errors.Join(err, replicaHas(ctx, client.Broker(int(id)), topics[lasting].ID, ends[lasting][p.Partition]))
+			}
+		})
+		return err
+	}
+}
+
+// replicaHas is an error unless the high watermark of a broker's replica has reached an offset.
+func replicaHas(ctx context.Context, broker *kgo.Broker, id kadm.TopicID, end kadm.ListedOffset) error {
+	from := kmsg.NewFetchRequestTopicPartition()
+	from.Partition, from.FetchOffset = end.Partition, end.Offset
+	req := kmsg.NewPtrFetchRequest()
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: end.Topic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil || len(resp.Topics) == 0 {
+		return cmp.Or(err, errors.New("the response lacks the topic"))
+	}
+	if got := resp.Topics[0].Partitions[0]; got.HighWatermark < end.Offset {
+		return fmt.Errorf("a replica of %s-%d is at offset %d of %d (error code %d)", end.Topic, end.Partition, got.HighWatermark, end.Offset, got.ErrorCode)
+	}
+	return nil
 }
 
 // awaitEviction waits until no leader has a record of the lasting topic on its disk.
