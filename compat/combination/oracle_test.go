@@ -174,13 +174,16 @@ func (o *oracle) requireRemovals() {
 }
 
 // compareOffsets requires the plain topic's results of OffsetFetch. Acked retention may raise them up to her highest commit.
+// It may also delete the records that she has finished just after she seeks back to them. She then commits the offset of the seek,
+// and gets that commit while the leader, which knows the log start, is down.
 func compareOffsets(c *consumer, got, want *session) error {
 	if len(got.answers) != len(want.answers) {
 		return errors.New("OffsetFetch returns other partitions than for the plain topic")
 	}
 	for i, a := range got.answers {
 		plain := want.answers[i].offset
-		if a.offset < plain || a.offset > plain && (!c.listed || a.offset > a.finished) {
+		isHerSeek := c.listed && a.offset == a.commit && plain <= a.finished && !slices.Contains(got.online, a.partition)
+		if a.offset < plain && !isHerSeek || a.offset > plain && (!c.listed || a.offset > a.finished) {
 			return fmt.Errorf("OffsetFetch returns %d for partition %d, and %d for the plain topic", a.offset, a.partition, plain)
 		}
 	}
