@@ -8,7 +8,7 @@
 //	M2  A bug counts as found only if its test fails with the bug, and passes without it.
 //	M3  The exit status is 1 if a bug is not found, does not compile, or no longer applies.
 //
-// Goroutines: none.
+// Goroutines: one for each core, which run owns. The simulator uses only one core.
 package main
 
 import (
@@ -19,9 +19,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
@@ -59,25 +62,16 @@ func run(only string, seeds uint64) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	r := runner{dir: dir, seeds: seeds, binaries: map[string]string{}, passes: map[detector]bool{}}
+	r := runner{dir: dir, seeds: seeds, binaries: map[string]string{}}
 	if r.overlay, err = writeOverlay(dir, files); err != nil {
 		return err
 	}
-	fmt.Print("| bug | result | took |\n|---|---|---|\n")
-	missed := 0
 	for _, m := range chosen {
 		if err := r.build(m.by.pkg); err != nil {
 			return err
 		}
-		began := time.Now()
-		result, found := r.try(m)
-		if !found {
-			missed++
-			result = "MISSED: " + result
-		}
-		fmt.Printf("| %s | %s | %s |\n", m.name, result, time.Since(began).Round(100*time.Millisecond))
 	}
-	if missed > 0 {
+	if missed := r.tryAll(chosen); missed > 0 {
 		return fmt.Errorf("%d of %d bugs were not found; extend the simulator or TestPairs, or assign another test in table.go", missed, len(chosen))
 	}
 	return nil
@@ -88,7 +82,35 @@ type runner struct {
 	dir, overlay string
 	seeds        uint64
 	binaries     map[string]string // by package
-	passes       map[detector]bool // without a bug
+	passes       sync.Map          // has each detector that passed without a bug
+}
+
+// tryAll prints a row for each bug as its test ends, and returns the number of bugs that were not found.
+func (r *runner) tryAll(chosen []mutant) int64 {
+	waiting := make(chan mutant, len(chosen))
+	for _, m := range chosen {
+		waiting <- m
+	}
+	close(waiting)
+
+	fmt.Print("| bug | result | took |\n|---|---|---|\n")
+	var missed atomic.Int64
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for m := range waiting {
+				began := time.Now()
+				result, found := r.try(m)
+				if !found {
+					missed.Add(1)
+					result = "MISSED: " + result
+				}
+				fmt.Printf("| %s | %s | %s |\n", m.name, result, time.Since(began).Round(100*time.Millisecond))
+			}
+		})
+	}
+	workers.Wait()
+	return missed.Load()
 }
 
 func (r *runner) build(pkg string) error {
@@ -136,10 +158,12 @@ func (r *runner) try(m mutant) (result string, found bool) {
 		first, count = first+max(1, uint64(strings.Count(out, "=== RUN   "+m.by.test+"/")))-1, 1
 		where += ", seed " + strconv.FormatUint(first, 10)
 	}
-	if clean := (detector{m.by.pkg, m.by.test, first}); !r.passes[clean] {
-		if out, r.passes[clean] = r.test(m.by, "", first, count); !r.passes[clean] {
+	clean := detector{m.by.pkg, m.by.test, first}
+	if _, known := r.passes.Load(clean); !known {
+		if out, passed = r.test(m.by, "", first, count); !passed {
 			return where + " also fails without the bug: " + failure(out), false
 		}
+		r.passes.Store(clean, true)
 	}
 	return where + ": " + cause, true
 }
