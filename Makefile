@@ -195,10 +195,9 @@ bench: ## benchmarks with allocations
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
 	$(GO) run ./compat/bench $(BENCH)
 
-bench-manual: build ## the main rows of docs/reference/benchmarks.md, in 45 minutes on an idle machine (BENCH="-only sustained")
+bench-manual: build $(SEAWEEDFS)/installed ## every figure of the README and the benchmark pages, as root, in an hour on an idle machine (PARTS="local zones")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
-	$(if $(BENCH),,$(GO) test -c -o bin/api.test ./cmd/sluice/api && bin/api.test -test.run '^$$' -test.bench Validation -test.benchtime 50x -test.count 3)
-	SLUICE_BIN=$(abspath $(BIN)) bin/bench -manual -within 45m -spell 3s -warm 15s -samples 3 -catch-up 4s -paced 10s $(BENCH)
+	@GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) BENCH="$(BENCH)" compat/bench/manual.sh $(PARTS)
 
 bench-volume: build ## both brokers on XFS with a cloud volume's limits, as root, in about 15 minutes (BENCH="-pairs 3 -only JSON")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
@@ -216,11 +215,7 @@ bench-zones: $(if $(SLUICE_BIN),,build) $(SEAWEEDFS)/installed ## replication be
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) bin/bench -zones $(BENCH)
 
-bench-readme: build ## the README's figures from one binary, as root, in 28 minutes on an idle machine
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
-	@export SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))); set -x; \
-	bin/bench -readme -spell 3s -warm 15s -samples 3 -gb 5 -relaxed=false -catch-up 0 -paced 0 -steady-pairs 3; status=$$?; \
-	bin/bench -volume -pairs 1 -volume-replay=false -only '^RF 1, (300 partitions, 16 KiB|2000 partitions.*one volume)' && exit $$status
+bench-readme: bench-manual
 
 diff: ## responses compared field by field with those recorded from Apache Kafka 4.4
 	$(GO) test -count=1 ./compat/diff

@@ -68,9 +68,6 @@ func (c durabilityCase) run(t *table, systems []*system, s settings) error {
 	if len(systems) > 1 {
 		pairings = append(pairings, pairing{strict, unsynced})
 	}
-	if s.readme {
-		pairings = pairings[:1]
-	}
 	results, err := inTurn(pairings, systems, s.pairs, func(b *system, m mode, profiled bool) (loadResult, error) {
 		return c.runOnce(b, m, profiled, s)
 	})

@@ -61,9 +61,8 @@ type settings struct {
 	with, tier               string
 	pairs, samples           int
 	warm, spell              time.Duration
-	within                   time.Duration
 	kafka, apart, manual     bool
-	readme, zones            bool
+	zones                    bool
 	distances                distances
 	full                     fullSettings
 	sustained                sustainedSettings
@@ -86,9 +85,9 @@ func parse(args []string) (settings, error) {
 	f.DurationVar(&s.spell, "spell", 0, "longest measured time of one run; 0 is each case's own")
 	f.BoolVar(&s.kafka, "kafka", true, "run Kafka too")
 	f.BoolVar(&s.apart, "apart", false, "give each of several brokers a file system of its own, if the user may make one")
-	f.BoolVar(&s.manual, "manual", false, "measure the figures of the manual and print its rows; -only then chooses parts by name")
-	f.DurationVar(&s.within, "within", 0, "with -manual, skip the optional parts that would end later than this; 0 skips none")
-	f.BoolVar(&s.readme, "readme", false, "like -manual, but only the README's rows for a local disk, each with its own number of pairs")
+	f.BoolVar(&s.manual, "manual", false, "measure the manual's figures for a local disk, and print their rows; -only then chooses parts by name")
+	f.BoolVar(&s.manual, "readme", false, "an alias of -manual")
+	f.Duration("within", 0, "ignored, because -manual has no optional parts")
 	f.Var(&s.distances, "distances", "run the cases at a distance, with these round trips between brokers: milliseconds, with commas")
 	f.BoolVar(&s.zones, "zones", false, "compare direct replication with replication through the bucket, with a network namespace per zone")
 	s.full.register(f)
@@ -96,7 +95,6 @@ func parse(args []string) (settings, error) {
 	s.steady.register(f)
 	s.volume.register(f)
 	err := f.Parse(args)
-	s.manual = s.manual || s.readme
 	s.volume.on = s.volume.on || s.full.on
 	return s, err
 }

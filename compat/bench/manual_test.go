@@ -1,18 +1,10 @@
 package main
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 func TestEachPartOfManualChoosesItsOwnExperiments(t *testing.T) {
-	checkParts(t, manualStages())
-	checkParts(t, readmeStages())
-}
-
-func checkParts(t *testing.T, stages []stage) {
 	owner := map[string]string{}
-	for _, st := range stages {
+	for _, st := range manualStages() {
 		for _, p := range st.parts {
 			if len(p.experiments()) == 0 {
 				t.Errorf("part %s has no experiment", p.name)
@@ -24,13 +16,6 @@ func checkParts(t *testing.T, stages []stage) {
 				owner[e.key()] = p.name
 			}
 		}
-	}
-}
-
-func TestBudgetKeepsTimeForRequiredParts(t *testing.T) {
-	b := budget{began: time.Now(), within: time.Hour, required: 3000}
-	if !b.allows(part{seconds: 300, optional: true}) || b.allows(part{seconds: 700, optional: true}) || !b.allows(part{seconds: 700}) {
-		t.Error("600 spare seconds must allow an optional part of 300 s but not of 700 s, and any required part")
 	}
 }
 
