@@ -122,7 +122,7 @@ func TestErasureOfTheLastKeyOfATypeCanBeRepeated(t *testing.T) {
 			s.Sluice("topic create " + c.topic + " -p 1" + quickErasure + "3000 -c delete.retention.ms=1000")
 			for _, field := range []string{"customer", "order"} {
 				title := c.topic + "." + field
-				register(s, c.prefix+title, "json", fmt.Sprintf(`{"title":%q,"type":"object","required":[%q]}`, title, field))
+				register(s, c.prefix+title, "json", fmt.Sprintf(`{"title":%q,"type":"object","properties":{%q:{"type":"integer"}},"required":[%[2]q]}`, title, field))
 				id++
 				s.Sluice(fmt.Sprintf("produce %s -K| --key-schema id:%d", c.topic, id), fmt.Sprintf(`{%q:7}|value`, field))
 			}
@@ -135,6 +135,23 @@ func TestErasureOfTheLastKeyOfATypeCanBeRepeated(t *testing.T) {
 			s.Expect(0, "no value", erase+` {"customer":7} --check`)
 			s.Expect(2, "matches no schema", erase+" 7 --check")
 		}
+	})
+}
+
+func TestAnotherRecordNameDoesNotVouchForAMistypedKey(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startForKeys(t, 1)
+		register(s, "Person", "json", `{"title":"Person","type":"object","properties":{"id":{"type":"integer"}},"required":["id"]}`)
+		register(s, "Open", "json", `{"title":"Open"}`)
+		register(s, "Invoice", "json", `{"title":"Invoice","type":"object","properties":{"id":{"type":"string"}}}`)
+		s.Sluice("topic create people -p 1" + quickErasure + "3000")
+		s.Sluice("produce people -K| --key-schema id:1", `{"id":7}|secret`)
+
+		for _, mistyped := range []string{`{"id":"7"}`, `{"ID":7}`, `{}`, `7`} {
+			s.Expect(2, "matches no schema", "topic erase people "+mistyped+eraseAndWait)
+			s.Expect(2, "matches no schema", "topic erase people "+mistyped+" --check")
+		}
+		s.Expect(0, `(?s)wrote 1 tombstone.*no value`, `topic erase people {"id":7}`+eraseAndWait)
 	})
 }
 

@@ -2,6 +2,7 @@ package keyforms
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -12,7 +13,14 @@ import (
 // acceptedByOtherType reports whether the stored keys are registered under their record names, and the JSON Schema of
 // another such name accepts a text. Once the last key of a type is erased, nothing in the topic leads to its subject.
 // A schema that cannot be read accepts nothing.
+//
+// An open schema accepts nearly every object, also a mistyped key that is still stored. So the other type must declare all
+// members of the text, and the type of a stored key must not.
 func (m *Mapper) acceptedByOtherType(ctx context.Context, text []byte) bool {
+	if slices.ContainsFunc(m.encoders, func(e *encoder) bool { return e.declaresMembers(text) }) {
+		return false
+	}
+
 	registry, err := m.Registry()
 	if err != nil {
 		return false
@@ -36,13 +44,27 @@ func (m *Mapper) acceptedByOtherType(ctx context.Context, text []byte) bool {
 	return false
 }
 
-// typeAccepts reports whether a version of a subject is a JSON Schema that has a record name and accepts a text.
+// typeAccepts reports whether a version of a subject is a JSON Schema that has a record name, and declares and accepts a text.
 func typeAccepts(ctx context.Context, registry *schemas.Registry, subject, name string, text []byte) bool {
 	versions, err := registry.Versions(ctx, subject, true)
 	return err == nil && slices.ContainsFunc(versions, func(v schemas.Version) bool {
 		e, err := newEncoder(ctx, registry, v)
-		return err == nil && e.schema.Type() == format.JSON && e.schema.RecordName() == name && e.mayAccept(text)
+		return err == nil && e.schema.Type() == format.JSON && e.schema.RecordName() == name && e.declaresMembers(text) && e.mayAccept(text)
 	})
+}
+
+// declaresMembers reports whether a text is a JSON object with members, and the schema has a field for each.
+func (e *encoder) declaresMembers(text []byte) bool {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(text, &members) != nil {
+		return false
+	}
+	for name := range members {
+		if !e.schema.HasField(name) {
+			return false
+		}
+	}
+	return len(members) > 0
 }
 
 // AddRecordVersions adds the versions that are registered under the record names of the known schemas. Once the last key
