@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 )
@@ -23,6 +24,39 @@ func TestReturningReplicaRepairsAnObject(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { bubble.Test(t, c.run) })
 	}
+}
+
+// The replica cannot tell without the manifest whether it has the only copy of some records, so it keeps its log.
+func TestReturningReplicaWaitsForTheStore(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		store := site.NewStore(t)
+		r := startOn(t, 3, "", store.Settings()...)
+		u := r.newUploaded("t", "-c remote.storage.enable=true -c local.retention.ms=60000")
+		leader := slices.Index(r.Brokers, r.Leader("t")) + 1
+		away := leader%3 + 1
+		u.write(100, 1)
+		time.Sleep(time.Second)
+		r.Stop(away)
+		u.write(10, 1)
+		time.Sleep(time.Minute)
+		r.awaitEvicted("t")
+
+		store.Fail()
+		r.Start(away)
+		r.Logs(away, "does not catch up")
+		u.write(10, 1)
+		r.Brokers[away%3].Kill()
+		r.Explains(time.Now(), func() bool { return true }, "t")
+		if len(r.Files(away, "t-0/00000000000000000000.log")) == 0 {
+			t.Error("the replica has given up its records without the manifest")
+		}
+
+		store.Heal()
+		u.write(10, 1)
+		if start := u.readsToEnd(); start != 0 {
+			t.Errorf("the log starts at %d", start)
+		}
+	})
 }
 
 type returning struct {
