@@ -159,6 +159,7 @@ func TestErasureOfTheLastKeyOfAVersionCanBeRepeated(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startForKeys(t, 1)
 		const proto = `syntax = "proto3"; package p; message Key { int32 id = 1; %s }`
+		const closed = `{"title":"JSONKey","type":"object","properties":{"id":{"type":"integer"}%s},"additionalProperties":false}`
 		for i, c := range []struct{ topic, prefix, name, first, second, value string }{
 			{
 				topic: "avsc", name: "Key", first: fmt.Sprintf(avroKey, ""),
@@ -169,6 +170,11 @@ func TestErasureOfTheLastKeyOfAVersionCanBeRepeated(t *testing.T) {
 				topic: "proto", prefix: "proto-", name: "p.Key", first: fmt.Sprintf(proto, ""),
 				second: fmt.Sprintf(proto, "string region = 2;"),
 				value:  `syntax = "proto3"; message Value { int32 person = 1; }`,
+			},
+			{
+				topic: "json", prefix: "json-", name: "JSONKey", first: fmt.Sprintf(closed, ""),
+				second: fmt.Sprintf(closed, `,"region":{"type":"string"}`),
+				value:  `{"title":"Value","type":"object"}`,
 			},
 		} {
 			register(s, c.prefix+c.name, c.topic, c.first)

@@ -243,7 +243,7 @@ func (m *Mapper) CheckAccepted(ctx context.Context, text []byte) error {
 		}
 		return e.mayAccept(text)
 	}
-	if m.OnlySchemas() && !slices.ContainsFunc(m.encoders, accepts) && !m.acceptedByOtherType(ctx, text) {
+	if m.OnlySchemas() && !slices.ContainsFunc(m.encoders, accepts) && !m.acceptedByRecordName(ctx, text) {
 		return m.reject(text, ErrNoMatch)
 	}
 	return nil

@@ -10,17 +10,10 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
-// acceptedByOtherType reports whether the stored keys are registered under their record names, and the JSON Schema of
-// another such name accepts a text. Once the last key of a type is erased, nothing in the topic leads to its subject.
+// acceptedByRecordName reports whether the stored keys are registered under their record names, and a JSON Schema under
+// such a name accepts a text. Once the last key of a type or version is erased, nothing in the topic leads to it.
 // A schema that cannot be read accepts nothing.
-//
-// An open schema accepts nearly every object, also a mistyped key that is still stored. So the other type must declare all
-// members of the text, and the type of a stored key must not.
-func (m *Mapper) acceptedByOtherType(ctx context.Context, text []byte) bool {
-	if slices.ContainsFunc(m.encoders, func(e *encoder) bool { return e.declaresMembers(text) }) {
-		return false
-	}
-
+func (m *Mapper) acceptedByRecordName(ctx context.Context, text []byte) bool {
 	registry, err := m.Registry()
 	if err != nil {
 		return false
@@ -38,19 +31,28 @@ func (m *Mapper) acceptedByOtherType(ctx context.Context, text []byte) bool {
 		return slices.ContainsFunc(subjects, func(subject string) bool {
 			name, ok := strings.CutPrefix(subject, prefix)
 			ofTopic := strings.HasSuffix(subject, "-key") || strings.HasSuffix(subject, "-value")
-			return ok && !ofTopic && typeAccepts(ctx, registry, subject, name, text)
+			return ok && !ofTopic && m.typeAccepts(ctx, registry, subject, name, text)
 		})
 	}
 	return false
 }
 
-// typeAccepts reports whether a version of a subject is a JSON Schema that has a record name, and declares and accepts a text.
-func typeAccepts(ctx context.Context, registry *schemas.Registry, subject, name string, text []byte) bool {
+// typeAccepts reports whether a version of a subject is a JSON Schema that has a record name and accepts a text.
+func (m *Mapper) typeAccepts(ctx context.Context, registry *schemas.Registry, subject, name string, text []byte) bool {
 	versions, err := registry.Versions(ctx, subject, true)
 	return err == nil && slices.ContainsFunc(versions, func(v schemas.Version) bool {
 		e, err := newEncoder(ctx, registry, v)
-		return err == nil && e.schema.Type() == format.JSON && e.schema.RecordName() == name && e.declaresMembers(text) && e.mayAccept(text)
+		return err == nil && e.schema.Type() == format.JSON && e.schema.RecordName() == name && m.mayBeTypeOf(e, text) && e.mayAccept(text)
 	})
+}
+
+// mayBeTypeOf reports whether a text may be meant as a key of a schema's type. An open schema accepts nearly every object,
+// also a mistyped key that is still stored. So a type that no stored key has must be the only one that declares its members.
+func (m *Mapper) mayBeTypeOf(e *encoder, text []byte) bool {
+	if slices.ContainsFunc(m.encoders, func(stored *encoder) bool { return stored.schema.RecordName() == e.schema.RecordName() }) {
+		return true
+	}
+	return e.declaresMembers(text) && !slices.ContainsFunc(m.encoders, func(stored *encoder) bool { return stored.declaresMembers(text) })
 }
 
 // declaresMembers reports whether a text is a JSON object with members, and the schema has a field for each.
