@@ -46,7 +46,9 @@ func TestReturningReplicaWaitsForTheStore(t *testing.T) {
 		r.Logs(away, "does not catch up")
 		u.write(10, 1)
 		r.Brokers[away%3].Kill()
-		r.Explains(time.Now(), func() bool { return true }, "t")
+		r.Poll("health to name the stalled partition", func() bool {
+			return slices.ContainsFunc(r.Health(), func(f site.Finding) bool { return f.Kind == "no_quorum" && slices.Contains(f.Partitions, "t/0") })
+		})
 		if len(r.Files(away, "t-0/00000000000000000000.log")) == 0 {
 			t.Error("the replica has given up its records without the manifest")
 		}
