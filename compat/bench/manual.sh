@@ -3,7 +3,7 @@
 # $BENCH adds flags for bin/bench. A failed part does not end the run, but sets the exit status.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
-read -ra more <<<"${BENCH:-}"
+eval "more=(${BENCH:-})" # It may have quoted patterns.
 
 # A compiler would disturb a measurement, so each benchmark is built before it starts.
 go_bench() {
@@ -15,6 +15,7 @@ go_bench() {
 measure() {
   case $1 in
   local) bin/bench -manual -spell 3s -warm 15s -samples 3 -gb 5 -relaxed=false -catch-up 0 -paced 0 -steady-pairs 3 "${more[@]}" ;;
+  cache) bin/bench -manual -only '^sustained$' -kafka=false -with sluice.page.cache.bytes=1073741824 -gb 5 -relaxed=false -catch-up 0 -paced 0 "${more[@]}" ;;
   volume) bin/bench -volume -pairs 1 -warm 15s -only '^RF 1, (300 .*|12 .*|2000 .*one volume)|background' "${more[@]}" ;;
   full) bin/bench -full -pairs 1 -full-sizes 1 -only 'memory|crash|clean stop' "${more[@]}" ;;
   distance) bin/bench -distances 1,30,70 -pairs 1 -warm 30s "${more[@]}" ;;
@@ -28,7 +29,7 @@ measure() {
 
 # The flags in $BENCH mean something else in each part, so without a choice of parts they apply to the first alone.
 [ $# -gt 0 ] || [ ${#more[@]} = 0 ] || set -- local
-[ $# -gt 0 ] || set -- local volume full distance zones schemas scale lookup
+[ $# -gt 0 ] || set -- local cache volume full distance zones schemas scale lookup
 
 failed=
 for part; do

@@ -8,7 +8,7 @@
 //	M2  A bug counts as found only if its test fails with the bug, and passes without it.
 //	M3  The exit status is 1 if a bug is not found, does not compile, or no longer applies.
 //
-// Goroutines: one for each core, which run owns. The simulator uses only one core.
+// Goroutines: one for each core, which tryAll owns. The simulator uses only one core.
 package main
 
 import (
