@@ -31,6 +31,7 @@ var releases = [...]release{
 	{commit: "a64e3349", variable: "SLUICE_RELEASE_05_BIN"},
 	{commit: "b9282887", variable: "SLUICE_RELEASE_06_BIN"},
 	{commit: "65430c51", variable: "SLUICE_RELEASE_07_BIN"},
+	{commit: "ffb3d521", variable: "SLUICE_RELEASE_08_BIN"},
 }
 
 // releaseFlags shorten the compilation of a release. compat/apidiff.sh has the same, so the two share what is compiled.
