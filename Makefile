@@ -31,7 +31,7 @@ SLUICE_NGINX ?= $(NGINX)/sbin/nginx
 GO_DIRS := doc.go docs kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
-FOREIGN := /compat/(clients|chaos|upgrade)(/|$$)
+FOREIGN := /compat/(clients|chaos|upgrade|platforms)(/|$$)
 # Most tests of these packages run whole clusters in process, in virtual time. The names of the others end in OnBinary.
 CLUSTER := $(addprefix ./compat/,combination operations queues security mirror schemas tiering views internaltopics transactions prepared zones)
 # The tests of these need the built binary or another program, except the console's that are named …InBubble.
@@ -63,7 +63,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all archives fuzz fuzz-build bench bench-kafka bench-manual bench-volume bench-full bench-distance bench-zones bench-readme diff compat chaos xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-volume bench-full bench-distance bench-zones bench-readme diff compat chaos xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -123,7 +123,7 @@ tidy: ## go.mod and go.sum hold what is imported, no more
 # The race detector makes a test that copies much data ten times slower. So it omits the slowest packages that have only
 # one goroutine, and the sweeps. kafkaproto/batch runs once, with its invariants.
 SEQUENTIAL_PACKAGES := /(kraft|service/manual|controller/placement|kafkaproto/feature|share/internal/window)$$
-SWEEPS := $(shell sed '/^\#/d' compat/sweeps.txt | paste -sd '|')
+SWEEPS := $(shell sed '/^\#/d' compat/sweeps.txt | paste -sd '|' -)
 RACE_PACKAGES = $(shell $(GO) list ./... | grep -vE '/compat/|/kafkaproto/batch$$|$(SEQUENTIAL_PACKAGES)') ./compat/mainjob
 RACE_TEST := $(TEST) -race -timeout 25m
 
@@ -179,6 +179,12 @@ upgrade: build ## rolling upgrade from the latest release and rollback, under lo
 upgrade-all: build ## also the tests that build the older releases (needs a JDK and Maven)
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 60m -tags upgrade ./compat/upgrade ./compat/prepared
 	SLUICE_BIN=$(abspath $(BIN)) REPAIR=1 compat/run import
+
+darwin: ## type-check all code and tests for macOS on arm64
+	$(TEST) -count=1 -timeout 60m -run Darwin ./compat/platforms
+
+arm64: ## write, kill and read with the binary for Linux on arm64 (needs qemu-user)
+	$(TEST) -count=1 -timeout 30m -run ARM64 ./compat/platforms
 
 archives: build ## write a release's data to compat/upgrade/testdata, if it is not there (RELEASE=commit, by default the latest)
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 30m -tags upgrade -run TestNewArchives/$(or $(RELEASE),$(lastword $(RELEASED))) ./compat/upgrade -save

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // broker is one process of a system. Both kinds are started by the command line that argv holds, so
@@ -43,7 +45,7 @@ func (b *broker) launch() error {
 	b.child = exec.Command(b.argv[0], b.argv[1:]...)
 	b.child.Env = append(os.Environ(), b.env...)
 	b.child.Stdout, b.child.Stderr = out, out
-	b.child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	b.child.SysProcAttr = process.EndWithParent()
 	if err := b.child.Start(); err != nil {
 		b.child = nil
 		return err

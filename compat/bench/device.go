@@ -48,9 +48,10 @@ func diskStat(dir string, column int) (n int64) {
 	if err != nil || unix.Stat(dir, &stat) != nil {
 		return 0
 	}
+	device := uint64(stat.Dev) //nolint:unconvert // It is an int32 on macOS.
 	for row := range strings.Lines(string(stats)) {
 		f := strings.Fields(row)
-		if len(f) > column && f[0] == fmt.Sprint(unix.Major(stat.Dev)) && f[1] == fmt.Sprint(unix.Minor(stat.Dev)) {
+		if len(f) > column && f[0] == fmt.Sprint(unix.Major(device)) && f[1] == fmt.Sprint(unix.Minor(device)) {
 			n, _ = strconv.ParseInt(f[column], 10, 64)
 		}
 	}

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -69,28 +67,6 @@ func openLink() (*link, error) {
 	return l, nil
 }
 
-func openTUN() (*os.File, error) {
-	request, err := unix.NewIfreq(linkDevice)
-	if err != nil {
-		return nil, err
-	}
-	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
-
-	// Closing interrupts a read only if the descriptor does not block.
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, err
-	}
-	err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
-	if err == nil {
-		err = unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, unix.TUN_F_CSUM|unix.TUN_F_TSO4)
-	}
-	if err != nil {
-		return nil, errors.Join(err, unix.Close(fd))
-	}
-	return os.NewFile(uintptr(fd), linkDevice), nil
-}
-
 func routeToLink() error {
 	if err := os.WriteFile("/proc/sys/net/ipv4/conf/all/route_localnet", []byte("1"), 0o644); err != nil {
 		return err
@@ -135,10 +111,7 @@ func (l *link) receive(queue chan<- *packet) {
 
 func (l *link) deliver(queue <-chan *packet) {
 	for p := range queue {
-		for wait := time.Until(p.due); wait > 0; wait = time.Until(p.due) {
-			pause := unix.NsecToTimespec(int64(wait)) // time.Sleep can round up to a millisecond.
-			_ = unix.Nanosleep(&pause, nil)           // The loop continues after a signal.
-		}
+		sleepUntil(p.due)
 
 		if _, err := l.device.Write(p.bytes[:p.size]); err != nil {
 			reportLinkError(err)

@@ -36,7 +36,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"syscall"
 	"time"
 )
 
@@ -110,10 +109,10 @@ func compare(args []string) error {
 		return err
 	}
 	if s.volume.on && s.volume.device.MiBps > 0 && os.Getenv(ownMountsVar) == "" {
-		return inNamespace(syscall.CLONE_NEWNS, ownMountsVar)
+		return inNamespace(mountNamespace, ownMountsVar)
 	}
 	if (len(s.distances) > 0 || s.zones) && os.Getenv(ownNetworkVar) == "" {
-		return inNamespace(syscall.CLONE_NEWNET, ownNetworkVar)
+		return inNamespace(networkNamespace, ownNetworkVar)
 	}
 	if s.dir == "" {
 		if s.dir, err = os.MkdirTemp("", "sluice-bench-"); err != nil {

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"runtime"
 	"syscall"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // ownMountsVar is set in a driver that has its own mount namespace.
@@ -20,7 +22,8 @@ func inNamespace(kind uintptr, variable string) error {
 	runtime.LockOSThread() // The parent-death signal follows the thread.
 	c := exec.Command(os.Args[0], os.Args[1:]...)
 	c.Env, c.Stdout, c.Stderr = append(os.Environ(), variable+"=1"), os.Stdout, os.Stderr
-	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: kind, Pdeathsig: syscall.SIGKILL}
+	c.SysProcAttr = process.EndWithParent()
+	unshare(c, kind)
 	if err := c.Run(); err != nil {
 		return fmt.Errorf("run in a new namespace: %w", err)
 	}
@@ -78,7 +81,8 @@ func (v *volume) unmount() error {
 func (v *volume) startDevice(o deviceOptions) error {
 	o.Dir += ".device"
 	c := exec.Command(os.Args[0], "device")
-	c.Stderr, c.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Setpgid: true}
+	c.Stderr, c.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setpgid: true}
+	unshare(c, mountNamespace)
 	in, inErr := c.StdinPipe()
 	out, outErr := c.StdoutPipe()
 	if err := errors.Join(inErr, outErr, os.MkdirAll(o.Dir, 0o755), os.MkdirAll(v.dir, 0o755)); err != nil {

@@ -69,10 +69,7 @@ func (t *throttle) wait(size int) {
 	if t.lifted.Load() {
 		return
 	}
-	due := t.book(time.Now(), size)
-	for left := time.Until(due); left > 0; left = time.Until(due) {
-		_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(left))), nil) // the loop continues after a signal
-	}
+	sleepUntil(t.book(time.Now(), size))
 }
 
 // sparseMemory holds the written blocks of a device, and reuses the memory of discarded ones.
@@ -185,7 +182,7 @@ func runDevice(in io.Reader, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("map the device's memory: %w", err)
 	}
-	_ = unix.Madvise(d.blocks.pool[:min(o.Resident, deviceBytes)], unix.MADV_POPULATE_WRITE) // otherwise each write touches its pages
+	populate(d.blocks.pool[:min(o.Resident, deviceBytes)])
 	root := &fs.Inode{}
 	server, err := fs.Mount(o.Dir, root, &fs.Options{
 		MountOptions: fuse.MountOptions{

@@ -10,8 +10,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -75,8 +73,7 @@ func openZones(racks ...string) ([]*zone, error) {
 
 func openZone(rack, subnet string) (*zone, error) {
 	z := &zone{rack: rack, host: subnet + ".2"}
-	create := func() error { return unix.Unshare(unix.CLONE_NEWNET) }
-	err := onOtherNetwork(create, func() (err error) {
+	err := onOtherNetwork(enterNewNetwork, func() (err error) {
 		z.namespace, err = os.Open(threadNetwork)
 		return err
 	})
@@ -109,7 +106,7 @@ func runIP(commands ...string) error {
 
 // inside runs f so that its sockets and child processes belong to the zone.
 func (z *zone) inside(f func() error) error {
-	return onOtherNetwork(func() error { return unix.Setns(int(z.namespace.Fd()), unix.CLONE_NEWNET) }, f)
+	return onOtherNetwork(func() error { return enterNetwork(z.namespace) }, f)
 }
 
 // onOtherNetwork moves this thread for the time of f. The thread must return and not end, because the parent-death signal
@@ -127,7 +124,7 @@ func onOtherNetwork(move, f func() error) error {
 	if err := move(); err != nil {
 		return err
 	}
-	return errors.Join(f(), unix.Setns(int(home.Fd()), unix.CLONE_NEWNET))
+	return errors.Join(f(), enterNetwork(home))
 }
 
 // dial connects from within the zone. The address must be numeric, so that this goroutine creates the socket.

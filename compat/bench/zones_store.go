@@ -14,12 +14,12 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/log/remotetest/seaweed"
 )
 
@@ -66,7 +66,7 @@ func startSlowStore(dir string) (*slowStore, error) {
 	}
 
 	ports := [8]int{9001, 9002, 9003, 9004, 9005, 9006, 9007, 9008} // The namespace is new.
-	weed, err := seaweed.Launch(binary, dir, ports, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL})
+	weed, err := seaweed.Launch(binary, dir, ports, process.EndWithParent())
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ func fill(name string) error {
 	defer f.Close()
 	at := int64(0)
 	for step := int64(256 << 20); step >= 4096; {
-		switch err := syscall.Fallocate(int(f.Fd()), 0, at, step); err {
+		switch err := allocate(f, at, step); err {
 		case nil:
 			at += step
 		case syscall.ENOSPC:

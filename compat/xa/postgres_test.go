@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // postgres is a server in a directory of its own, reached by a socket in it.
@@ -94,7 +96,8 @@ func (p *postgres) data() string { return filepath.Join(p.dir, "data") }
 func (p *postgres) program(name string, args ...string) *exec.Cmd {
 	c := exec.Command(filepath.Join(p.bin, name), args...)
 	c.Dir = p.dir
-	c.SysProcAttr = &syscall.SysProcAttr{Credential: p.owner, Pdeathsig: syscall.SIGKILL}
+	c.SysProcAttr = process.EndWithParent()
+	c.SysProcAttr.Credential = p.owner
 	return c
 }
 

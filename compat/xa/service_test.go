@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // buildTransfer builds the service once for all runs.
@@ -63,7 +64,7 @@ func (o *output) String() string {
 func begin(t *testing.T, name string, args ...string) *life {
 	t.Helper()
 	l := &life{command: exec.Command(name, args...), said: &output{}}
-	l.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	l.command.SysProcAttr = process.EndWithParent()
 	l.command.Stderr = l.said
 	out, err := l.command.StdoutPipe()
 	if err == nil {

@@ -68,8 +68,8 @@ func (c *Cmd) Start() error {
 	} else {
 		cmd := exec.Command(c.Program[0], slices.Concat(c.Program[1:], c.Args)...)
 		cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = append(os.Environ(), c.Env...), c.Stdin, c.Stdout, c.Stderr
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // It must not outlive a test process that is killed.
-		cmd.WaitDelay = time.Second                                        // Wait fails if a child outlives the command and keeps its output open.
+		cmd.SysProcAttr = EndWithParent()
+		cmd.WaitDelay = time.Second // Wait fails if a child outlives the command and keeps its output open.
 		if err := cmd.Start(); err != nil {
 			return err
 		}
