@@ -61,6 +61,8 @@ var (
 		"duplicate dedup: idempotence", "timestamp date yesterday: time", "search query: find lookup", "stuck hang: blocked hanging",
 	}
 	markup = regexp.MustCompile("\\]\\([^)]*\\)|[[`]|\\*\\*")
+	// comment matches the marks for the tests and generators of the manual.
+	comment = regexp.MustCompile(`(?s)<!--.*?-->`)
 )
 
 // Search returns the pages that have words of the query, the best match first. It leaves out the pages for contributors,
@@ -78,7 +80,7 @@ func Search(query string) (matches []Match, err error) {
 		if err != nil {
 			return nil, err
 		}
-		parts[i] = sections(text)
+		parts[i] = sections(comment.ReplaceAllString(text, ""))
 		for j, s := range parts[i] {
 			parts[i][j].lower = strings.ToLower(s.text)
 		}

@@ -55,6 +55,10 @@ func TestCommonQuestions(t *testing.T) {
 		"GDPR request delete everything about one customer":                 "develop/topics#erase-a-key",
 		"how many brokers can die before I lose data":                       "start/concepts#how-many-brokers-can-fail",
 		"stop one noisy client from hogging the cluster":                    "security/quotas#quotas",
+
+		"can I run it on a Mac or on Graviton":     "start/install#tested-platforms",
+		"move the data directory to a bigger disk": "operate/deploy#move-the-data-directory-to-a-bigger-disk",
+		"can I use NFS": "operate/sizing#disks",
 	} {
 		matches, err := Search(question)
 		if err != nil {
@@ -67,6 +71,21 @@ func TestCommonQuestions(t *testing.T) {
 		}
 		if !slices.Contains(found, want) {
 			t.Errorf("%q finds %v, want %s", question, found, want)
+		}
+	}
+}
+
+func TestSearchIgnoresComments(t *testing.T) {
+	for _, query := range []string{"runs until stopped", "not run", "begin end"} {
+		matches, err := Search(query)
+		if err != nil || len(matches) == 0 {
+			t.Fatalf("Search(%q) = %v, %v", query, matches, err)
+		}
+
+		for _, m := range matches {
+			if strings.Contains(m.Excerpt, "<!--") || strings.Contains(m.Excerpt, "-->") {
+				t.Errorf("%q shows a comment of %s: %s", query, m.Name, m.Excerpt)
+			}
 		}
 	}
 }
