@@ -160,6 +160,9 @@ func archiveSettings(release int, host, bucket string) []string {
 	if release >= firstWithCaches {
 		settings = append(settings, "sluice.scrub.interval.ms=2000")
 	}
+	if release >= firstWithZones {
+		settings = append(settings, "broker.rack="+rackOf(host))
+	}
 	return settings
 }
 
@@ -168,7 +171,7 @@ const centuryMs int64 = 100 * 365 * 24 * 3600 * 1000
 // each takes a step for each kind of state that the deployment has.
 func (d *deployment) each(step string, take func(kind)) {
 	for _, k := range kinds {
-		if k.since <= d.release && (d.source != nil || !k.needsSource) {
+		if k.since <= d.release && (d.source != nil || !k.onlyCluster) {
 			d.T.Logf("%d brokers, %s: %s", len(d.Brokers), k.name, step)
 			take(k)
 		}

@@ -22,7 +22,7 @@ import (
 type kind struct {
 	name        string
 	since       int // n of the first release 0.n whose archives have it
-	needsSource bool
+	onlyCluster bool
 	// write runs against the release. check changes nothing, and resume continues the work after the upgrade.
 	write, check, resume func(*deployment)
 }
@@ -45,6 +45,7 @@ var kinds = []kind{
 	{"commits of listed groups", 6, false, writeListedGroups, checkListedGroups, resumeListedGroups},
 	{"a compressed write-ahead log", firstWithCompressedWAL, false, createCompressible, checkCompressible, resumeCompressible},
 	{"a catalog and the scrub's position", firstWithCaches, false, writeCataloged, checkCataloged, resumeCataloged},
+	{"racks for leaders and replication through the bucket", firstWithZones, true, writeZoned, checkZoned, resumeZoned},
 	{"the last records", 1, false, createLast, checkLast, resumeLast},
 }
 
