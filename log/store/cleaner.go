@@ -48,7 +48,9 @@ func (l cleanerLog) StableEnd() kafkaproto.Offset {
 
 func (l cleanerLog) RollIfAged() error { return l.rollIfAged() }
 
-func (l cleanerLog) Admit(n int) error { return l.admit(freesSpace, logFilesBytes+int64(n)) }
+func (l cleanerLog) Admit(written int64, n int) error {
+	return l.admitShrinking(written, logFilesBytes+int64(n))
+}
 
 func (l cleanerLog) Policy() cleaner.Policy {
 	allowed := l.Gate().Allows(l.compactionReason()) // before the settings, which change before they are confirmed
@@ -68,7 +70,16 @@ func (l cleanerLog) AbortedIn(seg *segment.Segment) ([]segment.AbortedTxn, error
 
 func (l cleanerLog) Swap(group []*segment.Segment, out *segment.Segment) error {
 	what := fmt.Sprintf("superseded records of %s from offset %d", l.tp, out.BaseOffset())
-	return l.Gate().Pass(what, l.compactionReason(), func() error { return l.swap(group, out) })
+	freed := -out.Size()
+	for _, seg := range group {
+		freed += seg.Size()
+	}
+
+	err := l.Gate().Pass(what, l.compactionReason(), func() error { return l.swap(group, out) })
+	if err == nil {
+		l.store.space.shrinking.repay(freed)
+	}
+	return err
 }
 
 // compactionReason does not depend on a setting for an internal topic, whose coordinator reads only the last record of a key.

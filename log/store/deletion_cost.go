@@ -44,6 +44,13 @@ func (o *overdraft) take(id kafkaproto.PartitionID, n, limit int64) bool {
 	return o.logs[id]
 }
 
+// repay credits n freed bytes.
+func (o *overdraft) repay(n int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.taken = max(o.taken-n, 0)
+}
+
 func (o *overdraft) renew() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -18,6 +18,9 @@ const logFilesBytes = 8 * blockBytes
 // worthCompactingBytes is the size from which compacting a segment can free far more than the files of its roll take.
 const worthCompactingBytes = 32 * logFilesBytes
 
+// worthOverdraftBytes is the size from which a log is compacted below the floor.
+const worthOverdraftBytes = 4 * logFilesBytes
+
 // errReserved satisfies vfs.IsNoSpace, so that housekeeping treats the reserve as it treats the end of the disk.
 var errReserved = fmt.Errorf("the remaining disk space is reserved (sluice.disk.reserve.bytes): %w", syscall.ENOSPC)
 
@@ -74,6 +77,30 @@ func (l *Log) admit(h housekeeping, n int64) error {
 	return l.store.admit(h, n)
 }
 
+// admitShrinking is admit for n more bytes of work that frees space and has some bytes written. Below the floor, the work
+// may take a quarter of the free space, or the disk would stay full. A swap returns the space of the output. The small files
+// of a log remain even if nothing was obsolete, so an overdraft limits their total.
+func (l *Log) admitShrinking(written, n int64) error {
+	s := l.store
+	if l.config.Load().Internal { // see Log.admit
+		return nil
+	}
+	if s.admit(freesSpace, n) == nil {
+		s.space.shrinking.renew()
+		return nil
+	}
+
+	free, err := s.fs.Free(s.o.Dir)
+	if err != nil || l.Size() < worthOverdraftBytes {
+		return errReserved
+	}
+	quarter := (free + written) / 4
+	if written+n > quarter || !s.space.shrinking.take(l.id, logFilesBytes, quarter) {
+		return errReserved
+	}
+	return nil
+}
+
 // rollFor is Roll for housekeeping. It also counts the files of earlier rolls that are not sealed yet. A roll that precedes
 // a deletion asks affordsDeletion instead.
 func (l *Log) rollFor(h housekeeping) error {
@@ -84,10 +111,14 @@ func (l *Log) rollFor(h housekeeping) error {
 	active := l.mu.active
 	l.mu.Unlock()
 
+	var err error
+	n := l.store.janitor.backlog.diskBytes() + indexBytes(active)
 	if h == keepsLimit && active.Size() >= worthCompactingBytes { // the limit is a deadline to shrink it
-		h = freesSpace
+		err = l.admitShrinking(0, n)
+	} else {
+		err = l.admit(h, n)
 	}
-	if err := l.admit(h, l.store.janitor.backlog.diskBytes()+indexBytes(active)); err != nil {
+	if err != nil {
 		return err
 	}
 	return l.Roll()

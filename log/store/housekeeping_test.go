@@ -452,6 +452,49 @@ func TestCompactionOnAFullDisk(t *testing.T) {
 	}
 }
 
+// Another program has taken most of the reserve.
+func TestCompactionBelowItsFloor(t *testing.T) {
+	for _, c := range []struct {
+		name                string
+		logs, records, keys int
+		active              bool
+	}{
+		{name: "obsolete records", logs: 1, records: 300, keys: 2},
+		{name: "obsolete records in the active segment", logs: 1, records: 300, keys: 2, active: true},
+		{name: "more logs than the overdraft covers", logs: 40, records: 14, keys: 12},
+		{name: "output that does not fit", logs: 1, records: 300, keys: 300},
+		{name: "many logs without obsolete records", logs: 100, records: 14, keys: 14},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newCrowdedStore(t, 500, Config{Compact: true, SegmentAge: time.Minute})
+			for _, l := range r.logs[:c.logs] {
+				for i := range c.records {
+					appendTo(t, l, keyed(clock.Millis(r.clk.Now()), fmt.Sprint(i%c.keys), []string{strings.Repeat("v", 20_000)}))
+				}
+				if !c.active {
+					noError(t, l.Roll())
+					appendTo(t, l, keyed(clock.Millis(r.clk.Now()), "last", []string{"v"}))
+				}
+				r.commit()
+				r.s.janitor.sealReady()
+			}
+			before := r.logs[0].Size()
+			left := r.reserve / 6
+			r.disk.setFree(left)
+			r.run(8, 30*time.Second)
+
+			if r.disk.lowest < left*2/3 {
+				t.Errorf("the free space fell from %d to %d bytes", left, r.disk.lowest)
+			}
+			for _, l := range r.logs[:c.logs] {
+				if shrunk := l.Size() < before; shrunk != (c.keys < c.records) || l.clean.Failed {
+					t.Fatalf("%s went from %d to %d bytes; failed: %t", l.tp, before, l.Size(), l.clean.Failed)
+				}
+			}
+		})
+	}
+}
+
 func TestJournalLeavesTheReserve(t *testing.T) {
 	r := newCrowdedStore(t, 50, Config{})
 	r.fill()

@@ -30,6 +30,8 @@ type space struct {
 
 	claimed atomic.Int64 // what the snapshots that are being staged have yet to write
 
+	shrinking overdraft // see Log.admitShrinking
+
 	internalSegment atomic.Int64 // see Log.rollBytes; 0 until the free space is known
 }
 

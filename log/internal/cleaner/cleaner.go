@@ -287,7 +287,7 @@ func (c *Cleaner) Look(l Log) (Job, bool) {
 
 // clean runs one pass and gives the first offset that it left dirty.
 func (c *Cleaner) clean(j Job) (kafkaproto.Offset, error) {
-	if err := j.log.Admit(0); err != nil { // before the keys are read in vain
+	if err := j.log.Admit(0, 0); err != nil { // before the keys are read in vain
 		return 0, err
 	}
 	begun := c.env.Clock.Now()

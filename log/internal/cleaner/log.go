@@ -41,8 +41,9 @@ type Log interface {
 
 	// RollIfAged closes the active segment if it has reached segment.ms or max.compaction.lag.ms.
 	RollIfAged() error
-	// Admit returns an error that satisfies vfs.IsNoSpace if the disk cannot spare n more bytes of output.
-	Admit(n int) error
+	// Admit returns an error that satisfies vfs.IsNoSpace if the disk cannot spare n more bytes of an output
+	// segment that has some bytes written.
+	Admit(written int64, n int) error
 	// PrepareSwaps makes durable the state that could not be rebuilt from compacted segments.
 	PrepareSwaps() error
 	// SyncOutput syncs the batches of a segment that is being written. A failure stops the directory.

@@ -259,7 +259,7 @@ func (p *pass) write() error {
 	if err := p.c.pace.Take(len(p.buf)); err != nil {
 		return err
 	}
-	if err := p.log.Admit(len(p.buf)); err != nil {
+	if err := p.log.Admit(p.out.Size(), len(p.buf)); err != nil {
 		return err
 	}
 	err := p.writer.Write(len(p.buf), func() error { return p.out.Append(p.buf, 0) })
