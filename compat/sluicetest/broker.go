@@ -3,7 +3,6 @@ package sluicetest
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -43,7 +42,8 @@ func (b *broker) start(ctx context.Context, t testing.TB) (err error) {
 
 // wrapFS returns a file system that rejects all changes once the broker is killed.
 func (b *broker) wrapFS(under vfs.FS) vfs.FS {
-	if under = (unsyncedFS{under}); b.wrap != nil {
+	under = vfs.Unsynced(under)
+	if b.wrap != nil {
 		under = b.wrap(b.id, under)
 	}
 	fsys := vfs.Inject(under)
@@ -76,24 +76,6 @@ func (b *broker) kill() {
 	b.killed.Store(true)
 	_ = b.stop() // It reports the rejected writes.
 }
-
-// unsyncedFS skips syncs. A test's data need not survive a power loss.
-type unsyncedFS struct{ vfs.FS }
-
-func (u unsyncedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	f, err := u.FS.OpenFile(name, flag, perm)
-	if err != nil {
-		return nil, err
-	}
-	return unsyncedFile{f}, nil
-}
-
-func (unsyncedFS) SyncDir(string) error { return nil }
-func (unsyncedFS) SyncFS(string) error  { return nil }
-
-type unsyncedFile struct{ vfs.File }
-
-func (unsyncedFile) Sync() error { return nil }
 
 const logTailBytes = 16 << 10
 

@@ -80,6 +80,9 @@ type File interface {
 // OSFile is the operating system's file behind f, for sendfile; nil when there is none, or when
 // reads of it must pass through a layer above it.
 func OSFile(f File) *os.File {
+	if u, ok := f.(unsyncedFile); ok {
+		f = u.File
+	}
 	if o, ok := f.(*osFile); ok {
 		return o.f
 	}

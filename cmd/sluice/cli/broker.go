@@ -34,6 +34,19 @@ type broker struct {
 	otherPort string
 	// reread may be nil.
 	reread func() (*config.Static, string, error)
+	// unsynced skips all syncs.
+	unsynced bool
+}
+
+// wrapFS returns the wrapper of the broker's file system, given that of its surroundings. Both may be nil.
+func (b broker) wrapFS(inner func(vfs.FS) vfs.FS) func(vfs.FS) vfs.FS {
+	switch {
+	case !b.unsynced:
+		return inner
+	case inner == nil:
+		return vfs.Unsynced
+	}
+	return func(under vfs.FS) vfs.FS { return vfs.Unsynced(inner(under)) }
 }
 
 // logger writes text to somebody who looks at it, else JSON. calm leaves out what is not a warning.
@@ -89,8 +102,8 @@ func (e *env) serve(b broker) error {
 	failed := make(chan error, 1)
 	started := time.Now()
 	n, err := node.Start(e.ctx, node.Options{
-		Static: static, Dir: b.dir, Logger: b.log, Version: version(), WrapFS: e.surroundings.WrapFS, Machine: e.surroundings.Machine,
-		RereadWithDir: b.reread,
+		Static: static, Dir: b.dir, Logger: b.log, Version: version(), Machine: e.surroundings.Machine,
+		WrapFS: b.wrapFS(e.surroundings.WrapFS), RereadWithDir: b.reread,
 		OnFailed: func(err error) {
 			select {
 			case failed <- err:

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,7 +34,7 @@ func (e *env) devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a temporary broker for development and tests",
-		Long: `Data is stored in a temporary directory with relaxed durability and is deleted on exit.
+		Long: `Data is stored in a temporary directory and is deleted on exit. Nothing is synced unless you set sluice.durability.
 It has no authentication and listens on 127.0.0.1, or on the address in SLUICE_DEV_HOST. It listens on all interfaces
 in a container whose main process it is, or if advertised.listeners is set. --override listeners=... takes precedence.
 For test scripts, --ready-file writes a JSON file as soon as clients can connect:
@@ -90,6 +91,7 @@ func (e *env) dev(o devFlags) (err error) {
 	}
 	return e.serve(broker{
 		layers: layers, dir: dir, log: e.logger(true), otherPort: "--port 19092, or --port 0 for a free port",
+		unsynced: !slices.ContainsFunc(given, func(l config.Layer) bool { return l.Values["sluice.durability"] != "" }),
 		ready: func(s *screen) (err error) {
 			if !e.quiet {
 				s.text(e.stderr)

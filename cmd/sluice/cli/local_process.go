@@ -127,6 +127,11 @@ func (l *local) arguments(b *localBroker) []string {
 		fmt.Sprint("default.replication.factor=", min(l.state.Founders, 3)),
 		"sluice.schema.registry.listeners=" + l.registryListener(b), "sluice.schema.registry.port.fallback=true",
 	}
+	if n := l.state.InternalPartitions; n > 0 {
+		for _, topic := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {
+			overrides = append(overrides, fmt.Sprint(topic, ".num.partitions=", n))
+		}
+	}
 	overrides = append(overrides, l.state.Overrides...)
 	overrides = append(overrides, fmt.Sprint("node.id=", b.Broker), "listeners=PLAINTEXT://"+b.address(),
 		"sluice.peer.listener="+b.peer(), "sluice.http.listeners="+b.http())

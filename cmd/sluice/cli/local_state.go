@@ -25,6 +25,8 @@ type localState struct {
 	Founders  int           `json:"founders"`
 	Overrides []string      `json:"overrides"` // key=value, for all brokers
 	Brokers   []localBroker `json:"brokers"`   // 1, 2, ...
+	// InternalPartitions is the partition count of the coordinators' topics; 0 means the brokers' defaults.
+	InternalPartitions int `json:"internal_partitions,omitempty"`
 }
 
 // localBroker is one broker, and its process as long as it runs.

@@ -41,6 +41,7 @@ func (e *env) localUpCommand() *cobra.Command {
 		Short: "Create a local cluster, or start its stopped brokers",
 		Long: `The default replication factor is the initial number of brokers, at most 3. --port and --override are saved for
 later starts, and KAFKA_* environment variables are ignored. A larger -n adds brokers.
+The internal topics of groups, queues and transactions get one partition per initial broker, and at least 3.
 Waits until all brokers are ready, for at most --timeout (30 s by default). On failure, the command stops the
 brokers that it started.`,
 		Example: `  sluice local up
@@ -134,6 +135,7 @@ func (o *localFlags) plan(l *local) error {
 	s := &l.state
 	if len(s.Brokers) == 0 {
 		*s = localState{Version: 1, Founders: o.n, Overrides: append([]string{}, o.overrides...)}
+		s.InternalPartitions = max(o.n, 3) // Without syncfs, as on macOS, each new partition costs three syncs.
 		port := int(o.port)
 		if port == 0 {
 			var err error
