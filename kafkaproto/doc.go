@@ -5,6 +5,7 @@
 //	kafkaproto/ask       FindRecords and its client: lookup by key, id or offset
 //	kafkaproto/batch     record batch v2: view, check, patch, build, compress
 //	kafkaproto/clock     time as an interface
+//	kafkaproto/coverage  checks that a list of groups or transactions is complete
 //	kafkaproto/feature   the feature level, which gates disk and peer formats
 //	kafkaproto/history   stored positions in a log that may have lost records
 //	kafkaproto/isolate   whole brokers in virtual time, for tests

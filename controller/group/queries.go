@@ -46,6 +46,7 @@ func (m *Machine) describe(to coord.Ticket, in *describeInput) {
 // listInput lists groups. The answer is a []kmsg.ListGroupsResponseGroup sorted by id.
 type listInput struct {
 	states, types []string // empty for all
+	confirmed     bool     // a majority must confirm the leadership
 }
 
 func (*listInput) isInput() {}
@@ -63,7 +64,11 @@ func (m *Machine) list(to coord.Ticket, in *listInput) {
 		e.GroupState, e.GroupType = g.State, string(g.Type)
 		out = append(out, e)
 	}
-	m.env.Out.Reply(to, out)
+	if in.confirmed {
+		m.env.Out.ReplyCurrent(to, out)
+	} else {
+		m.env.Out.Reply(to, out)
+	}
 }
 
 // listedOnce is listed with one search for each distinct value. A long filter would otherwise block the coordinator.

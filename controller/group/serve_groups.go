@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 // Describe answers DescribeGroups, in the order asked.
@@ -39,13 +40,15 @@ func (s *Service) List(req *kmsg.ListGroupsRequest, reply func(*kmsg.ListGroupsR
 	resp := kmsg.NewPtrListGroupsResponse()
 	n := s.partitions()
 	var mu sync.Mutex
-	in := &listInput{states: req.StatesFilter, types: req.TypesFilter}
+	in := &listInput{states: req.StatesFilter, types: req.TypesFilter, confirmed: coverage.Requested(&req.UnknownTags)}
+	covered := coverage.Shards{Total: n}
 	gather(int(n), func(i int, done func()) {
 		s.rt.Submit(int32(i), in, func(out any, err error) {
 			mu.Lock()
 			switch code := kafkaproto.Code(err); code {
 			case 0:
 				resp.Groups = append(resp.Groups, out.([]kmsg.ListGroupsResponseGroup)...)
+				covered.Listed = append(covered.Listed, int32(i))
 			case kerr.NotCoordinator.Code:
 			default:
 				resp.ErrorCode = code
@@ -56,6 +59,8 @@ func (s *Service) List(req *kmsg.ListGroupsRequest, reply func(*kmsg.ListGroupsR
 	}, func() {
 		if resp.ErrorCode != 0 {
 			resp.Groups = nil
+		} else if in.confirmed {
+			covered.Put(&resp.UnknownTags)
 		}
 		slices.SortFunc(resp.Groups, func(a, b kmsg.ListGroupsResponseGroup) int {
 			return strings.Compare(a.Group, b.Group)

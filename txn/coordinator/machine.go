@@ -102,7 +102,11 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 	case *describeInput:
 		e.ReplyCurrent(to, m.describe(in)) // recovery aborts what this shows as not prepared
 	case *listInput:
-		e.Reply(to, m.list(in))
+		if in.confirmed {
+			e.ReplyCurrent(to, m.list(in))
+		} else {
+			e.Reply(to, m.list(in))
+		}
 	default:
 		panic(fmt.Sprintf("transaction machine: input %T", in))
 	}

@@ -48,7 +48,10 @@ func (m *Machine) describe(in *describeInput) *Description {
 }
 
 // listInput asks for all ids that match. The answer is a []Description, sorted by id.
-type listInput struct{ match func(*Description) bool }
+type listInput struct {
+	match     func(*Description) bool
+	confirmed bool // a majority must confirm the leadership
+}
 
 func (*listInput) isInput() {}
 

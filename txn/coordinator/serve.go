@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 // None is the pair of who has none.
@@ -202,9 +203,20 @@ func (s *Service) Describe(id string, reply func(*Description, error)) {
 // List gives the transactional ids of the shards that this broker looks after, those that match. The error is
 // COORDINATOR_LOAD_IN_PROGRESS while some are being loaded.
 func (s *Service) List(match func(*Description) bool, reply func([]Description, error)) {
+	s.list(&listInput{match: match}, func(all []Description, _ coverage.Shards, err error) { reply(all, err) })
+}
+
+// ListConfirmed is List, and also returns the shards that it has listed. It fails with NOT_COORDINATOR unless a majority
+// confirms each leadership, because a deposed coordinator lacks the newest transactions.
+func (s *Service) ListConfirmed(match func(*Description) bool, reply func([]Description, coverage.Shards, error)) {
+	s.list(&listInput{match: match, confirmed: true}, reply)
+}
+
+func (s *Service) list(in *listInput, reply func([]Description, coverage.Shards, error)) {
+	covered := coverage.Shards{Total: s.o.Partitions()}
 	shards := s.listedShards()
 	if len(shards) == 0 {
-		reply(nil, nil)
+		reply(nil, covered, nil)
 		return
 	}
 	var mu sync.Mutex
@@ -212,7 +224,7 @@ func (s *Service) List(match func(*Description) bool, reply func([]Description, 
 	var failed error
 	left := len(shards)
 	for _, p := range shards {
-		s.rt.Submit(p, &listInput{match}, func(out any, err error) {
+		s.rt.Submit(p, in, func(out any, err error) {
 			mu.Lock()
 			left--
 			last := left == 0
@@ -220,10 +232,11 @@ func (s *Service) List(match func(*Description) bool, reply func([]Description, 
 				failed = err
 			} else {
 				all = append(all, out.([]Description)...)
+				covered.Listed = append(covered.Listed, p)
 			}
 			mu.Unlock()
 			if last {
-				reply(all, failed)
+				reply(all, covered, failed)
 			}
 		})
 	}

@@ -5,14 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
@@ -67,31 +66,7 @@ type answer struct {
 	RawIDs  map[int][]byte            `json:"raw_ids,omitempty"` // by index in Found, the ids that are not UTF-8
 	More    bool                      `json:"more,omitempty"`    // another page follows
 	Verdict coordinator.MarkerVerdict `json:"verdict,omitempty"`
-}
-
-// List gives all transactional ids of the cluster, or those that are prepared, sorted by id.
-// With an error, it returns those of the coordinators that responded.
-func (r *Relay) List(ctx context.Context, prepared bool) ([]coordinator.Description, error) {
-	var others []kafkaproto.NodeID
-	err := r.duringElection(ctx, func() (err error) {
-		others, err = r.o.Coordinators()
-		return err
-	})
-
-	q := question{Verb: list, Prepared: prepared}
-	answers, errs := make([]answer, len(others)+1), make([]error, len(others)+1)
-	var wg sync.WaitGroup
-	for i, n := range others {
-		wg.Go(func() { answers[i], errs[i] = r.listRemote(ctx, n, q) })
-	}
-	answers[len(others)], errs[len(others)] = r.local(ctx, q)
-	wg.Wait()
-	var all []coordinator.Description
-	for i := range answers {
-		all, err = append(all, answers[i].Found...), cmp.Or(err, errs[i])
-	}
-	slices.SortFunc(all, func(a, b coordinator.Description) int { return cmp.Compare(a.ID, b.ID) })
-	return all, err
+	Shards  *coverage.Shards          `json:"shards,omitempty"` // of a list; nil before release 0.9
 }
 
 // Describe gives one transactional id as it stands.
@@ -152,7 +127,10 @@ func (r *Relay) local(ctx context.Context, q question) (answer, error) {
 		verdict, err := r.judgeLocal(ctx, q.Marker)
 		return answer{Verdict: verdict}, err
 	case list:
-		s.List(func(d *coordinator.Description) bool { return d.ID > q.ID && (!q.Prepared || d.PreparedMs > 0) }, done)
+		match := func(d *coordinator.Description) bool { return d.ID > q.ID && (!q.Prepared || d.PreparedMs > 0) }
+		s.ListConfirmed(match, func(found []coordinator.Description, shards coverage.Shards, err error) {
+			got <- result{answer: answer{Found: found, Shards: &shards}, err: err}
+		})
 	case describe:
 		s.Describe(q.ID, func(d *coordinator.Description, err error) {
 			if err != nil {

@@ -2,7 +2,6 @@ package relay
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"slices"
 	"unicode/utf8"
@@ -31,6 +30,9 @@ func (a *answer) page(paged bool) error {
 	slices.SortFunc(a.Found, func(x, y coordinator.Description) int { return cmp.Compare(x.ID, y.ID) })
 	a.RawIDs = make(map[int][]byte)
 	size := 0
+	if a.Shards != nil {
+		size = len(a.Shards.Listed) * len("2147483647,")
+	}
 	for i, d := range a.Found {
 		text, err := json.Marshal(d)
 		if err != nil {
@@ -53,17 +55,4 @@ func (a *answer) page(paged bool) error {
 		}
 	}
 	return nil
-}
-
-// listRemote collects all pages of another broker's list.
-func (r *Relay) listRemote(ctx context.Context, n kafkaproto.NodeID, q question) (answer, error) {
-	var all answer
-	for q.Paged = true; ; {
-		a, err := r.remote(ctx, n, q)
-		all.Found = append(all.Found, a.Found...)
-		if err != nil || !a.More || len(a.Found) == 0 {
-			return all, err
-		}
-		q.ID = a.Found[len(a.Found)-1].ID
-	}
 }

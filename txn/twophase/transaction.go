@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
@@ -56,29 +57,30 @@ func OutcomeOf(token Token, commit bool) Outcome {
 }
 
 // List gives the transactional ids in some states, Kafka's names or StatePrepared; all when none is named.
+// It retries until every partition of the transaction log has been listed. If ctx ends first, the error names the others.
 func (c *Client) List(ctx context.Context, states ...string) ([]Transaction, error) {
-	req := kmsg.NewPtrListTransactionsRequest()
+	var filter []string
 	for _, s := range states {
 		if s == StatePrepared {
 			s = "Ongoing"
 		}
-		req.StateFilters = append(req.StateFilters, s)
+		filter = append(filter, s)
 	}
-	req.DurationFilterMillis = -1
-	var resp *kmsg.ListTransactionsResponse
+
+	var ids []string
+	var last error
 	err := insist(ctx, func() (err error) {
-		if resp, err = req.RequestWith(ctx, c.kafka); err != nil {
-			return err
+		ids, err = coverage.TransactionalIDs(ctx, c.kafka, filter...)
+		if err != nil && ctx.Err() != nil && last != nil {
+			return last // It explains more than the interrupted attempt.
 		}
-		return kerr.ErrorForCode(resp.ErrorCode)
+		last = err
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list transactions: %w", err)
 	}
-	ids := make([]string, 0, len(resp.TransactionStates))
-	for _, s := range resp.TransactionStates {
-		ids = append(ids, s.TransactionalID)
-	}
+
 	all, err := c.describe(ctx, ids, true)
 	return slices.DeleteFunc(all, func(t Transaction) bool { return len(states) > 0 && !slices.Contains(states, t.State) }), err
 }

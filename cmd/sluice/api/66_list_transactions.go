@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
@@ -44,7 +45,7 @@ func (b *Broker) listTransactions(r *Request) {
 			(r.Version < 1 || req.DurationFilterMillis < 0 || open && now-d.StartedMs > req.DurationFilterMillis) &&
 			(pattern == nil || pattern.MatchString(d.ID))
 	}
-	b.Txns.List(match, func(all []coordinator.Description, err error) {
+	respond := func(all []coordinator.Description, err error) {
 		if resp.ErrorCode = kafkaproto.Code(err); err == nil {
 			for i := range all {
 				s := kmsg.NewListTransactionsResponseTransactionState()
@@ -53,6 +54,15 @@ func (b *Broker) listTransactions(r *Request) {
 			}
 		}
 		r.Respond(resp)
+	}
+
+	if !coverage.Requested(&req.UnknownTags) {
+		b.Txns.List(match, respond)
+		return
+	}
+	b.Txns.ListConfirmed(match, func(all []coordinator.Description, shards coverage.Shards, err error) {
+		shards.Put(&resp.UnknownTags)
+		respond(all, err)
 	})
 }
 

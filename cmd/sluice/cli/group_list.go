@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 func (e *env) groupListCommand() *cobra.Command {
@@ -34,6 +35,7 @@ func (e *env) groupListCommand() *cobra.Command {
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				found, err := groups.List(ctx, c.service())
+				err = e.warnOfGap(err)
 				if err != nil && len(found) == 0 {
 					return err
 				}
@@ -58,6 +60,15 @@ func (e *env) groupListCommand() *cobra.Command {
 	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in these states: stable, empty, ...")
 	cmd.Flags().StringSliceVar(&types, "type", nil, "only groups of these types: classic, consumer, share, streams")
 	return cmd
+}
+
+// warnOfGap warns of shards that are missing from a list of groups, and returns any other error.
+func (e *env) warnOfGap(err error) error {
+	if !coverage.IsGap(err) {
+		return err
+	}
+	e.warn(`%v; run "sluice cluster health"`, err)
+	return nil
 }
 
 func wantedState(states []string, state string) bool {

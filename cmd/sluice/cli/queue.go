@@ -47,6 +47,7 @@ func (e *env) queueListCommand() *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
 				all, err := queues.List(ctx, c.service())
+				err = e.warnOfGap(err)
 				if err != nil && len(all) == 0 {
 					return err
 				}
@@ -156,6 +157,10 @@ letters or other readers, unless you pass --force. It keeps a dead-letter topic 
 				loss, err := queues.PlanDelete(ctx, c.service(), args[0], force)
 				if err != nil {
 					return err
+				}
+				if loss.Incomplete != nil {
+					e.warn("other groups may use the queue's topics, and its dead-letter topic is deleted only if all can be listed: %v",
+						loss.Incomplete)
 				}
 				if ok, err := e.confirm("delete queue", []string{queueLossText(loss)}, yes, dryRun); !ok {
 					return err

@@ -56,7 +56,7 @@ func (e *env) topicAddPartitions(ctx context.Context, c *client, names []string,
 	case dryRun:
 		verb = "would " + verb
 	}
-	readers := groups.ActiveReaders(ctx, c.service()) // Afterwards the groups rebalance, and show no topics.
+	readers := e.activeReaders(ctx, c) // Afterwards the groups rebalance, and show no topics.
 	var errs []error
 	for _, t := range details {
 		if add > 0 { // A total is safe to retry.
@@ -69,6 +69,15 @@ func (e *env) topicAddPartitions(ctx context.Context, c *client, names []string,
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// activeReaders returns the active groups by topic, and warns if some may be missing.
+func (e *env) activeReaders(ctx context.Context, c *client) map[string][]string {
+	readers, err := groups.ActiveReaders(ctx, c.service())
+	if err != nil {
+		e.warn("active groups may be missing: %v", err)
+	}
+	return readers
 }
 
 // warnOfReaders names the groups that may skip the first records of a topic's new partitions.
@@ -86,7 +95,7 @@ func (e *env) warnOfNewPartitions(c *client, names ...string) {
 	if len(names) == 0 {
 		return
 	}
-	readers := groups.ActiveReaders(e.ctx, c.service())
+	readers := e.activeReaders(e.ctx, c)
 	for _, name := range names {
 		e.warnOfReaders(name, readers[name])
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 func groupURL(name string) string { return address("/groups/detail", "name", name) }
@@ -24,7 +25,7 @@ func groupList(r *request) (*page, error) {
 	p := &page{Title: "Groups", Live: true, Toolbar: r.searchBox("Filter groups", sortField("lag"),
 		field{Name: "internal", Label: "Show internal groups", Type: checkbox})}
 	all, err := groups.List(r.ctx, r.client)
-	if err != nil && len(all) == 0 {
+	if err != nil && len(all) == 0 && !coverage.IsGap(err) {
 		return p, err
 	} else if err != nil {
 		p.add(notice{warn, "Groups may be missing.", errorText(err)})
@@ -54,7 +55,7 @@ func topicGroups(r *request) (*page, error) {
 	t := newTable("Views", "View", "Filter", "Groups")
 	shown := paginate(r, t, views[d.Name])
 	readers, err := groups.OfTopics(r.ctx, r.client, append([]string{d.Name}, shown...))
-	if p.Live = true; err != nil && readers == nil {
+	if p.Live = true; err != nil && readers == nil && !coverage.IsGap(err) {
 		return p, err
 	} else if err != nil {
 		p.add(notice{warn, "Groups may be missing.", errorText(err)})

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 func queueURL(name string) string { return address("/queues/detail", "name", name) }
@@ -30,7 +31,7 @@ func queueList(r *request) (*page, error) {
 	p := &page{Title: "Queues", Live: true, Toolbar: r.searchBox("Filter queues")}
 	p.Actions = r.changes(to("Create queue", "/queues/create").as(primary))
 	all, err := queues.List(r.ctx, r.client)
-	if err != nil && len(all) == 0 {
+	if err != nil && len(all) == 0 && !coverage.IsGap(err) {
 		return p, err
 	} else if err != nil {
 		p.add(notice{warn, "Queues may be missing.", errorText(err)})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 // maxNameBytes is the longest string that the Kafka protocol can carry.
@@ -70,9 +71,10 @@ func (route Route) Parse(from *http.Request) (r *Request, err error) {
 // Run performs the operation.
 func (r *Request) Run(ctx context.Context, c *service.Client) error { return r.handle(ctx, c, r) }
 
-// tolerate returns the error of a list only if it has no elements.
+// tolerate returns the error of a list only if it has no elements and a broker has failed.
 func (r *Request) tolerate(err error, elements int) error {
-	if r.Incomplete = err; elements == 0 {
+	r.Incomplete = err
+	if elements == 0 && !coverage.IsGap(err) {
 		return err
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
@@ -119,6 +121,8 @@ type groupCopy struct {
 	retryUntil time.Duration
 	// groups has the groups of the source that belong to this broker's shards.
 	groups map[string]*sourceGroup
+	// unlisted names the shards of the source that are missing from groups, if its brokers report them.
+	unlisted error
 	// hasSettings is true if the source has group settings, and listsSettings if it lists the groups that use them.
 	hasSettings, listsSettings bool
 }
@@ -138,7 +142,7 @@ func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32,
 		err = c.list(ctx, shards)
 	}
 	if err == nil {
-		found.fail(gapSource, "", "", r.source.checkCoordinators(ctx, m, before))
+		found.fail(gapSource, "", "", cmp.Or(r.source.checkCoordinators(ctx, m, before), c.unlisted))
 	}
 	complete := len(found) == 0
 	c.retryUntil = r.o.Clock.Steady() + coordinatorWait
@@ -183,11 +187,10 @@ func (c *groupCopy) list(ctx context.Context, shards []int32) error {
 	if home == nil {
 		return nil
 	}
-	resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.r.source)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
+	groups, err := coverage.Groups(ctx, c.r.source.Client)
+	if coverage.IsGap(err) {
+		c.unlisted = fmt.Errorf("the source omits groups: %w; restore its brokers, or use --force", err)
+	} else if err != nil {
 		return explain(err)
 	}
 	offered, err := c.r.source.apis(ctx)
@@ -203,10 +206,10 @@ func (c *groupCopy) list(ctx context.Context, shards []int32) error {
 		}
 		return g
 	}
-	for _, listed := range resp.Groups {
+	for _, listed := range groups {
 		g := entry(listed.Group)
 		g.listed, g.kind = true, strings.ToLower(listed.GroupType)
-		g.hasMembers = !slices.Contains([]string{"", "Empty", "Dead"}, listed.GroupState)
+		g.hasMembers = !slices.Contains([]string{"", "Empty", "Dead"}, listed.State)
 	}
 	for _, id := range configured {
 		entry(id).configured = true

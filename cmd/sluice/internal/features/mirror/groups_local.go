@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 // This file finds the local positions with which a group would skip records that it is to receive by the source's
@@ -28,13 +29,26 @@ func (c *groupCopy) listLocal(ctx context.Context, shards []int32) (all []kmsg.L
 	if home == nil {
 		return nil, nil
 	}
+
+	req := kmsg.NewPtrListGroupsRequest()
+	coverage.Request(&req.UnknownTags)
 	err = c.retry(ctx, func() error {
-		resp, err := groupstore.Await(ctx, func(reply func(*kmsg.ListGroupsResponse)) { c.r.o.Groups.List(kmsg.NewPtrListGroupsRequest(), reply) })
+		resp, err := groupstore.Await(ctx, func(reply func(*kmsg.ListGroupsResponse)) { c.r.o.Groups.List(req, reply) })
 		if err != nil {
 			return err
 		}
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return err
+		}
+
 		all = resp.Groups
-		return kerr.ErrorForCode(resp.ErrorCode)
+		listed := coverage.Read(&resp.UnknownTags).Listed
+		for _, n := range shards {
+			if !slices.Contains(listed, n) {
+				return kafkaproto.Faultf(kerr.NotCoordinator, "this broker no longer coordinates %s-%d", group.OffsetsTopic, n)
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the groups of this cluster cannot be listed: %w", err)

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
@@ -93,10 +95,17 @@ func (a Admin) retrying(ctx context.Context, attempt func(Admin) error) error {
 }
 
 // List returns all groups, sorted by name. If only some brokers fail, it returns the groups of the others with the error.
+// It does the same if a shard stays without a coordinator. That error satisfies coverage.IsGap, and is only a warning.
 func (a Admin) List(ctx context.Context) ([]kadm.ListedGroup, error) {
+	var gap error
+	retryUntil := patienceEnd(ctx)
 	found, err := retry.List(ctx, func(ctx context.Context) (all []kadm.ListedGroup, err error) {
 		err = a.retrying(ctx, func(a Admin) (err error) {
 			all, err = a.listOnce(ctx)
+			if coverage.IsGap(err) && time.Now().After(retryUntil) {
+				gap = err
+				return nil
+			}
 			return err
 		})
 		return all, err
@@ -104,12 +113,11 @@ func (a Admin) List(ctx context.Context) ([]kadm.ListedGroup, error) {
 	if err := memory.HoldFrom(ctx).Grow(len(found) * groupBytes); err != nil {
 		return nil, err
 	}
-	return found, err
+	return found, cmp.Or(err, gap)
 }
 
 func (a Admin) listOnce(ctx context.Context) ([]kadm.ListedGroup, error) {
-	found, err := a.adm.ListGroups(ctx)
-	return found.Sorted(), err
+	return coverage.Groups(ctx, a.cl.Client)
 }
 
 // Delete deletes an empty group with its offsets or share state.

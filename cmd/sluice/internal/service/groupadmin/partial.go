@@ -25,12 +25,17 @@ type partial struct {
 
 // forList returns an Admin that leaves out the groups that fail. It retries them for a third of the remaining time.
 func (a Admin) forList(ctx context.Context) Admin {
+	a.partial = &partial{failed: make(map[string]error), retryUntil: patienceEnd(ctx)}
+	return a
+}
+
+// patienceEnd returns when a list stops waiting for its missing parts.
+func patienceEnd(ctx context.Context) time.Time {
 	patience := maxPatience
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, time.Until(deadline)/3)
 	}
-	a.partial = &partial{make(map[string]error), time.Now().Add(patience)}
-	return a
+	return time.Now().Add(patience)
 }
 
 // fail records the error of groups and returns nil. If p is nil, it returns the error.

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -10,12 +11,12 @@ import (
 )
 
 // ActiveReaders returns, by topic, the consumer groups whose members read it or one of its views. It omits the groups
-// that the client may not describe or that do not respond promptly.
-func ActiveReaders(ctx context.Context, c *service.Client) map[string][]string {
+// that the client may not describe. With an error, it also omits some that did not respond promptly.
+func ActiveReaders(ctx context.Context, c *service.Client) (map[string][]string, error) {
 	ctx, cancel := service.Optional(ctx)
 	defer cancel()
 
-	listed, _ := c.Admin.ListGroups(ctx) // With an error, it has the groups of the other brokers.
+	listed, incomplete := c.Groups().List(ctx)
 	var names []string
 	for _, g := range listed {
 		// A share group starts a new partition at offset 0, and Kafka Streams does so by default.
@@ -24,10 +25,10 @@ func ActiveReaders(ctx context.Context, c *service.Client) map[string][]string {
 		}
 	}
 	if len(names) == 0 {
-		return nil
+		return nil, incomplete
 	}
 
-	described, _ := c.Groups().DescribeVisible(ctx, names...) // With an error, it has the other groups.
+	described, err := c.Groups().DescribeVisible(ctx, names...) // With an error, it has the other groups.
 	readers := make(map[string][]string)
 	for _, g := range described {
 		for topic := range g.Topics() {
@@ -43,5 +44,5 @@ func ActiveReaders(ctx context.Context, c *service.Client) map[string][]string {
 	for view, source := range sources {
 		readers[source] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(readers[source], readers[view]))))
 	}
-	return readers
+	return readers, cmp.Or(incomplete, err)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 // Loss is the effect of deleting a queue.
@@ -30,6 +31,8 @@ type Loss struct {
 	Kept   []string `json:"kept_topics,omitempty"`
 	// Work names the unfinished records, pending dead letters and other readers, which only a forced deletion passes.
 	Work []string `json:"work,omitempty"`
+	// Incomplete names the shards whose groups could not be checked, or is nil.
+	Incomplete error `json:"-"`
 
 	parts      parts
 	partitions []topics.Partition // of the queue's topic, as they were counted
@@ -132,7 +135,16 @@ func (l *Loss) addReaders(ctx context.Context, c *service.Client, topic, own str
 	for _, view := range loss.Views {
 		l.Work = append(l.Work, "the view "+view.Name)
 	}
-	return loss, loss.Incomplete
+	return loss, l.tolerateGap(loss.Incomplete)
+}
+
+// tolerateGap records a shard without a coordinator, and returns any other error.
+func (l *Loss) tolerateGap(err error) error {
+	if !coverage.IsGap(err) {
+		return err
+	}
+	l.Incomplete = err
+	return nil
 }
 
 func (l *Loss) addLetters(ctx context.Context, c *service.Client) error {
@@ -154,11 +166,16 @@ func (l *Loss) addLetters(ctx context.Context, c *service.Client) error {
 	if n := Pending(progress); n > 0 {
 		l.Work = append(l.Work, wording.Count(n, "pending dead letter"))
 	}
-	all, err := List(ctx, c)
-	if err != nil {
+
+	var all []Queue
+	if l.Incomplete == nil {
+		all, err = List(ctx, c)
+	}
+	if err := l.tolerateGap(err); err != nil {
 		return err
 	}
-	if !p.ownsLetters() || slices.ContainsFunc(all, func(q Queue) bool { return q.Name != l.Name && q.DeadLetterTopic == topic }) {
+	shared := slices.ContainsFunc(all, func(q Queue) bool { return q.Name != l.Name && q.DeadLetterTopic == topic })
+	if !p.ownsLetters() || shared || l.Incomplete != nil { // A queue that is not listed may share the topic.
 		l.Kept = append(l.Kept, topic)
 		return nil
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
 
 // List returns a list to which every broker contributes. The function all, which insists on every broker, gets two thirds of the
@@ -24,8 +26,8 @@ func List[T any](ctx context.Context, all, some func(context.Context) ([]T, erro
 	}
 	found, err := within(0.5, some)
 	switch {
-	case err == nil:
-		return found, nil
+	case err == nil || coverage.IsGap(err):
+		return found, err
 	case len(found) == 0:
 		return nil, first
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -39,8 +40,8 @@ func List(ctx context.Context, c *service.Client, states ...string) ([]twophase.
 		if i := slices.Index(filter, twophase.StatePrepared); i >= 0 {
 			filter[i] = "Ongoing"
 		}
-		listed, incomplete := c.Admin.ListTransactions(listing, nil, filter)
-		found, err := Describe(ctx, c, listed.TransactionalIDs()...)
+		listed, incomplete := coverage.TransactionalIDs(listing, c.Retrying().Client, filter...)
+		found, err := Describe(ctx, c, listed...)
 		return slices.DeleteFunc(found, func(t twophase.Transaction) bool { return len(states) > 0 && !slices.Contains(states, t.State) }),
 			cmp.Or(err, incomplete)
 	})

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/kafkaproto/history"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
@@ -74,38 +74,28 @@ func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected 
 	return all
 }
 
-// loadedShards returns the shards that this broker's coordinator serves. A listing omits all others without an error.
-func (s *Service) loadedShards(ctx context.Context, img *meta.Image) shardSet {
-	loaded, probed := make(shardSet), make(shardSet)
-	t := img.Topic(meta.ConsumerOffsets)
-	for n := 0; t != nil && len(probed) < len(t.Partitions); n++ {
-		id := strconv.Itoa(n)
-		if shard := shardOf(img, id); !probed[shard] {
-			probed[shard] = true
-			if _, err := s.committedOffsets(ctx, img, id); err == nil {
-				loaded[shard] = true
-			}
-		}
-	}
-	return loaded
-}
-
 // readLocalGroups reports the shards of which it could read every group.
 func (s *Service) readLocalGroups(ctx context.Context) (resp peerResponse, err error) {
 	img := s.o.Controller.Image()
 	for _, p := range s.o.Engine.All() {
 		resp.Epoch = max(resp.Epoch, p.LeaderEpoch())
 	}
-	shards := s.loadedShards(ctx, img)
-	if len(shards) == 0 {
+
+	req := kmsg.NewPtrListGroupsRequest()
+	coverage.Request(&req.UnknownTags)
+	listed, err := groupstore.Await(ctx, func(reply func(*kmsg.ListGroupsResponse)) { s.o.Groups.List(req, reply) })
+	if err != nil {
+		return resp, err
+	}
+	covered := coverage.Read(&listed.UnknownTags)
+	if covered == nil || img.Topic(meta.ConsumerOffsets) == nil {
 		return peerResponse{Epoch: resp.Epoch, Groups: appendGroups(nil, nil)}, nil
 	}
-	listed, err := groupstore.Await(ctx, func(reply func(*kmsg.ListGroupsResponse)) { s.o.Groups.List(kmsg.NewPtrListGroupsRequest(), reply) })
-	if err != nil || listed.ErrorCode != 0 {
-		return resp, errors.New("its groups cannot be listed")
+	shards := make(shardSet)
+	for _, n := range covered.Listed {
+		shards[n] = true
 	}
-	still := s.loadedShards(ctx, img)
-	maps.DeleteFunc(shards, func(shard int32, _ bool) bool { return !still[shard] })
+
 	var mu sync.Mutex
 	var groups []groupState
 	err = inParallel(ctx, groupWorkers, listed.Groups, func(l kmsg.ListGroupsResponseGroup) (err error) {
