@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -151,7 +152,7 @@ func (f *Founding) HandleCall(_ context.Context, _ kafkaproto.NodeID, method uin
 
 // Run asks the seeds, round by round, until this broker is a member. The membership is durable then.
 func (f *Founding) Run(ctx context.Context) (Membership, error) {
-	began := f.o.Clock.Now()
+	var began time.Time
 	f.stall.warnAt = f.o.Clock.Steady() + firstStallWarning
 	for backoff := firstPause; ; backoff = min(2*backoff, roundPause) {
 		f.mu.Lock()
@@ -161,6 +162,9 @@ func (f *Founding) Run(ctx context.Context) (Membership, error) {
 			return *m, nil
 		}
 		heard := f.ask(ctx, addrs)
+		if began.IsZero() { // A slow name server delays an invitation as much as this first round.
+			began = f.o.Clock.Now()
+		}
 		f.mu.Lock()
 		f.mu.machine.heard = heard
 		f.mu.machine.early = (len(f.o.Seeds) < 3 || f.o.Static.IsDedicatedController()) && f.o.Clock.Now().Sub(began) < inviteWait
@@ -200,12 +204,10 @@ func (f *Founding) report(reason string) {
 	}
 }
 
-// call is CallAddr with a bound.
+// call is CallAddr with a bound, which excludes the lookup of the name.
 func (f *Founding) call(ctx context.Context, d time.Duration, addr string, method uint16, body []byte) ([]byte, error) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := network.WithTimeout(ctx, f.o.Clock, d)
 	defer cancel()
-	t := f.o.Clock.AfterFunc(d, cancel)
-	defer t.Stop()
 	return f.o.Transport.CallAddr(ctx, addr, method, body)
 }
 

@@ -2,7 +2,11 @@ package network
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
 // Network opens stream connections. Their addresses are of type *net.TCPAddr, and their errors those of package net.
@@ -21,12 +25,32 @@ func Listen(n Network, config net.ListenConfig, address string) (net.Listener, e
 	return n.Listen(config, address)
 }
 
-// Dial connects to a TCP address on n.
+// Dial connects to a TCP address on n. The Timeout of dialer excludes the lookup of the name, as in WithTimeout.
 func Dial(ctx context.Context, n Network, dialer net.Dialer, address string) (net.Conn, error) {
-	if n == nil {
-		return dialer.DialContext(ctx, "tcp", address)
+	if n != nil {
+		return n.Dial(ctx, dialer, address)
 	}
-	return n.Dial(ctx, dialer, address)
+	if dialer.Timeout > 0 {
+		limited, t := startTimeout(ctx, clock.System, dialer.Timeout)
+		defer t.stop()
+		ctx = dialContext{Context: limited, timeout: t}
+		dialer.Timeout = 0
+	}
+
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	failed, ok := errors.AsType[*net.OpError](err)
+	if !ok || !errors.Is(err, context.Canceled) {
+		return conn, err
+	}
+
+	// Package net reports the end of WithTimeout as a cancellation, which callers do not retry.
+	cause := context.Cause(ctx)
+	if lookup, ok := errors.AsType[*net.DNSError](cause); ok {
+		failed.Err = lookup
+	} else if errors.Is(cause, context.DeadlineExceeded) {
+		failed.Err = os.ErrDeadlineExceeded
+	}
+	return nil, failed
 }
 
 // ForHTTP returns the DialContext of an http.Transport. It is nil for the kernel, which keeps the transport's defaults.

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 // credential is one way to dial: a security configuration and one of its secrets.
@@ -82,12 +83,10 @@ func (t *TCP) connect(ctx context.Context, addr string, r role, to kafkaproto.No
 	return nil, welcome{}, failures
 }
 
-// connectWith dials and shakes hands, within dialTime.
+// connectWith dials and shakes hands, within dialTime after the lookup of the name.
 func (t *TCP) connectWith(parent context.Context, addr string, r role, to kafkaproto.NodeID, c credential) (net.Conn, welcome, error) {
-	ctx, cancel := context.WithCancel(parent)
+	ctx, cancel := network.WithTimeout(parent, t.opt.Clock, dialTime)
 	defer cancel()
-	timer := t.opt.Clock.AfterFunc(dialTime, cancel)
-	defer timer.Stop()
 	raw, err := t.dial(ctx, addr, r, c.security)
 	if err != nil {
 		return nil, welcome{}, err

@@ -329,9 +329,11 @@ func ProviderClient(n network.Network, jaasOptions map[string]string) (*http.Cli
 	if err != nil {
 		return nil, fmt.Errorf("TLS options of the JAAS entry: %w", err)
 	}
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: network.ForHTTP(n), TLSClientConfig: tlsConfig, DisableKeepAlives: true,
+	}
 	return &http.Client{
-		Timeout:   providerTimeout,
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: network.ForHTTP(n), TLSClientConfig: tlsConfig, DisableKeepAlives: true},
+		Transport: TimedTransport{Next: transport},
 		CheckRedirect: func(next *http.Request, via []*http.Request) error {
 			if first := via[0].URL; len(via) > 5 || next.URL.Scheme != first.Scheme || next.URL.Host != first.Host {
 				return http.ErrUseLastResponse

@@ -207,7 +207,7 @@ func TestProbeDoesNotWait(t *testing.T) {
 		close(asked)
 		<-r.Context().Done()
 	})
-	p.client.Timeout = 0
+	p.client.Transport = p.client.Transport.(authn.TimedTransport).Next
 	p.Probe()
 	<-asked
 	p.Close()
@@ -219,7 +219,7 @@ func TestCallsAreLimited(t *testing.T) {
 		arrived <- struct{}{}
 		<-release
 	})
-	p.client.Timeout = 0
+	p.client.Transport = p.client.Transport.(authn.TimedTransport).Next
 	if _, err := p.Start(t.Context(), NewLogin()); err != nil {
 		t.Fatal(err)
 	}

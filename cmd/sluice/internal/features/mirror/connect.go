@@ -75,12 +75,13 @@ func connect(n network.Network, name string, s mirrors.Source) (source, error) {
 
 // dial opens a connection to a source broker, with TLS unless config is nil.
 func dial(ctx context.Context, n network.Network, config *tls.Config, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
-	defer cancel()
-	conn, err := network.Dial(ctx, n, net.Dialer{}, address)
+	conn, err := network.Dial(ctx, n, net.Dialer{Timeout: sourceTimeout}, address)
 	if err != nil || config == nil {
 		return conn, err
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
 	host, _, _ := net.SplitHostPort(address)
 	secured := tls.Client(conn, keystore.ForHost(config, host))
 	if err := secured.HandshakeContext(ctx); err != nil {
@@ -116,7 +117,8 @@ func clientCredentials(n network.Network, login *mirrors.SASL) (sasl.Mechanism, 
 		TokenURL: login.TokenURL, ClientID: login.User, ClientSecret: login.Password, Scopes: strings.Fields(login.Scope),
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: network.ForHTTP(n), DisableKeepAlives: true}
-	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: sourceTimeout, Transport: transport}))
+	client := &http.Client{Transport: authn.TimedTransport{Next: transport}}
+	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, client))
 	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 		token, err := tokens.Token()
 		if err != nil { // the library's error quotes the response body, which may repeat the secret
