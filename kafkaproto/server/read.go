@@ -417,7 +417,7 @@ func (c *Conn) handshakeFailed(err error) {
 		return // a port check, by a load balancer for one
 	}
 	c.reject(RefusedHandshake, "", false)
-	why, msg := err.Error(), "TLS handshake failed: connection closed; check the client's TLS settings"
+	why, msg := handshakeReason(err), "TLS handshake failed: connection closed; check the client's TLS settings"
 	var header tls.RecordHeaderError
 	if errors.As(err, &header) && header.Conn != nil {
 		why = "the client is not using TLS; match its security.protocol to the listener"

@@ -25,6 +25,7 @@ func (k *keyring) problems(node kafkaproto.NodeID) (all []host.Problem) {
 		if trusted := trustExpiry(l.Material()); !trusted.IsZero() && trusted.Before(expiry) {
 			store, expiry = "truststore", trusted
 		}
+		all = append(all, l.authorityProblems(where, expiry)...)
 		date := expiry.UTC().Format(time.RFC3339)
 		p := host.Problem{
 			Kind:   "certificate_expired",
@@ -41,6 +42,29 @@ func (k *keyring) problems(node kafkaproto.NodeID) (all []host.Problem) {
 			p.Kind, p.Remedy = "peer_certificate_expired", "restart no node, because it could not rejoin; "+p.Remedy
 		}
 		all = append(all, p)
+	}
+	return all
+}
+
+// authorityProblems warns of the CAs that clients use, except for one whose expiry is reported already. An expired one
+// is no error, because its clients may have moved to another CA.
+func (l listenerKeys) authorityProblems(where string, reported time.Time) (all []host.Problem) {
+	for _, ca := range l.UsedAuthorities() {
+		left := time.Until(ca.NotAfter)
+		if left >= expiryWarning || ca.NotAfter.Equal(reported) {
+			continue
+		}
+
+		verb := "expires"
+		if left <= 0 {
+			verb = "expired"
+		}
+		all = append(all, host.Problem{
+			Kind: "certificate_expiring",
+			Text: fmt.Sprintf("CA %.200q in the truststore of %s %s at %s, after which its clients cannot connect",
+				ca.Subject, where, verb, ca.NotAfter.UTC().Format(time.RFC3339)),
+			Remedy: "renew the CA in that truststore, or remove it if no client needs it; the node reloads it without a restart",
+		})
 	}
 	return all
 }

@@ -90,6 +90,11 @@ func (e *event) loginRemedy() string {
 	case has("bad record MAC"), has("reset by peer"), has("remote error") && has("certificate"):
 		return "unless this is a port check, the client probably rejects the broker's certificate: give it the CA (ssl.ca.location or " +
 			"ssl.truststore.location), and check that the certificate is current and names the advertised host"
+	case has("authority certificate") && has("has expired"):
+		return "renew that CA's certificate in the listener's truststore, or in the client's chain if it is an intermediate CA"
+	case has("insecure algorithm"), has("negative serial number"), has("incompatible key usage"):
+		return "reissue the client's certificate or its intermediate CA: each needs a SHA-2 signature, a positive serial " +
+			"number, and clientAuth in any extendedKeyUsage; see `sluice docs security/tls`"
 	case has("provide a certificate"), has("failed to verify certificate"):
 		return "give the client a current certificate from a CA in the listener's truststore"
 	}

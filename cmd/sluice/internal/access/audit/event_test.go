@@ -11,6 +11,8 @@ func TestRemedyOfAFailedLogin(t *testing.T) {
 		{"SSL", "remote error: tls: unknown certificate authority", "ssl.ca.location"},
 		{"SSL", "read: connection reset by peer", "ssl.ca.location"},
 		{"SSL", "remote error: tls: bad certificate", "ssl.ca.location"},
+		{"SSL", "tls: failed to parse client certificate: x509: negative serial number", "positive serial"},
+		{"SSL", "tls: failed to verify certificate: x509: certificate specifies an incompatible key usage", "clientAuth"},
 		{"SSL", "tls: client didn't provide a certificate", "listener's truststore"},
 		{"SSL", "tls: failed to verify certificate: x509: certificate signed by unknown authority", "listener's truststore"},
 		{"SSL", "the client is not using TLS", "security protocol"},

@@ -14,6 +14,7 @@ import (
 // Source holds the current key material of one listener. Handshakes never wait for a reload.
 type Source struct {
 	current atomic.Pointer[loaded]
+	used    usedAuthorities
 
 	mu sync.Mutex
 	// The inputs and the result of the last attempt to load.
@@ -57,7 +58,9 @@ func (s *Source) Refresh(t config.TLS, force bool) (reloaded bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	s.current.Store(&loaded{material: m, server: serverConfig(t, m)})
+	server := serverConfig(t, m)
+	server.VerifyConnection = s.used.note
+	s.current.Store(&loaded{material: m, server: server})
 	return true, nil
 }
 
