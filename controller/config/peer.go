@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -35,6 +36,10 @@ func (s *Static) Peer() (Peer, error) {
 		return p, err
 	}
 	protocol, err := s.controllerProtocol(p.Listener.Name)
+	if err != nil && len(s.controllerNames()) == 0 {
+		return p, fmt.Errorf("%w; this is the listener between brokers, which needs a port of its own: "+
+			"to choose its name and address, set sluice.peer.listener=NAME://host:port", err)
+	}
 	if err != nil {
 		return p, err
 	}
@@ -180,8 +185,7 @@ func (s *Static) checkPeers() ([]Warning, error) {
 	}
 	_, shared := s.InterBrokerListener()
 	if _, name := s.interBroker(); name != "" && name != p.Listener.Name && !shared && !s.IsDedicatedController() {
-		add("inter.broker.listener.name", "brokers replicate over the controller listener (%s://%s): %s serves only clients",
-			p.Listener.Name, p.Listener.Addr(), name)
+		add("inter.broker.listener.name", "brokers replicate over %s: %s serves only clients", s.describePeerListener(p), name)
 	}
 	// Kafka's stock server.properties has these at 1, for a broker that is alone.
 	for _, key := range internalReplicationKeys {
@@ -191,6 +195,22 @@ func (s *Static) checkPeers() ([]Warning, error) {
 		}
 	}
 	return append(warnings, s.checkOwnSeed(p)...), nil
+}
+
+// describePeerListener gives the protocol and address of the listener between brokers, and the setting that changes it.
+func (s *Static) describePeerListener(p Peer) string {
+	l := p.Listener
+	if p.From == "listeners" {
+		return fmt.Sprintf("the controller listener (%s://%s, protocol %s)", l.Name, l.Addr(), l.Protocol)
+	}
+
+	set, _ := s.listeners()
+	remoteSeed := slices.ContainsFunc(p.Seeds, func(seed string) bool { return !Local(seed) })
+	if p.From == "" && remoteSeed && len(set.client) > 0 { // The node then binds the clients' interface.
+		l.Host = set.client[0].Host
+	}
+	l.Host = cmp.Or(l.Host, "0.0.0.0")
+	return fmt.Sprintf("sluice.peer.listener (%s, protocol %s)", l.Addr(), l.Protocol)
 }
 
 // Local reports whether an address, host:port or id@host:port, can only mean this machine.

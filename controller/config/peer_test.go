@@ -33,6 +33,10 @@ func TestPeer(t *testing.T) {
 			"CONTROLLER SSL :9093 [1@a:9093 2@b:9093] tls SAFE", "SAFE serves only clients"},
 		{"the same by protocol", controller + tls + "security.inter.broker.protocol=SSL",
 			"CONTROLLER SSL :9093 [1@a:9093 2@b:9093] tls SSL", ""},
+		{"a file for ZooKeeper", tls + "sluice.seeds=x:1\nlisteners=SSL://:9092\nsecurity.inter.broker.protocol=SSL",
+			"PLAINTEXT SSL 127.0.0.1:9093 [x:1] tls SSL", "sluice.peer.listener (0.0.0.0:9093, protocol SSL)"},
+		{"the same with names", "sluice.seeds=x:1\nlisteners=IN://:9092\nlistener.security.protocol.map=IN:PLAINTEXT",
+			"set sluice.peer.listener", ""},
 		{"SASL", controller + "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
 			"set sluice.peer.secret.file", ""},
 		{"SASL, secret", controller + "sluice.peer.secret.file=/s\n" +
