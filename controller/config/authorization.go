@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // The settings that make brokers work for their author, besides ViewSource and DeadLetterTopicKey.
@@ -45,7 +47,7 @@ func (s *Static) Authorization() Authorization {
 	a.IgnoreAuthors = s.Get(CheckAuthorsKey) == "false"
 	a.AuditMaxBytes, _ = strconv.ParseInt(s.Get("sluice.audit.log.max.bytes"), 10, 64) // validated by NewStatic
 	staleness, _ := strconv.ParseInt(s.Get("sluice.security.max.staleness.ms"), 10, 32)
-	a.MaxStaleness = time.Duration(staleness) * time.Millisecond
+	a.MaxStaleness = units.Duration(staleness, time.Millisecond)
 	for user := range strings.SplitSeq(s.Get("super.users"), ";") {
 		if user = strings.TrimSpace(user); user != "" {
 			a.SuperUsers = append(a.SuperUsers, user)

@@ -3,6 +3,8 @@ package config
 import (
 	"math"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // Broker is the typed view of the broker's settings. It never changes; Resolver.Broker gives a new
@@ -262,7 +264,7 @@ func newOffsets(r reader) Offsets {
 		Partitions:        int32(r.long("offsets.topic.num.partitions")),
 		Replication:       int16(r.long("offsets.topic.replication.factor")),
 		SegmentBytes:      r.number("offsets.topic.segment.bytes"),
-		Retention:         time.Duration(r.long("offsets.retention.minutes")) * time.Minute,
+		Retention:         units.Duration(r.long("offsets.retention.minutes"), time.Minute),
 		RetentionInterval: r.millis("offsets.retention.check.interval.ms"),
 		MetadataMaxBytes:  r.number("offset.metadata.max.bytes"),
 		CommitTimeout:     r.millis("offsets.commit.timeout.ms"),

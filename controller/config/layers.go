@@ -2,11 +2,12 @@ package config
 
 import (
 	"maps"
-	"math"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // Layers is the stack of values under a topic's overrides. It never changes.
@@ -152,13 +153,10 @@ func (r reader) str(name string) string {
 func (r reader) millis(name string) time.Duration { return millis(r.long(name)) }
 
 func millis(n int64) time.Duration {
-	switch {
-	case n < 0:
+	if n < 0 {
 		return -1
-	case n > math.MaxInt64/int64(time.Millisecond):
-		return math.MaxInt64
 	}
-	return time.Duration(n) * time.Millisecond
+	return units.Duration(n, time.Millisecond)
 }
 
 // Resolver answers for the stack of layers in force. All methods may be called by any goroutine.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/log/producer"
 )
 
@@ -308,7 +309,7 @@ func (s *shard[In, Out]) arm() {
 		return
 	}
 	s.armed = at
-	d := time.Duration(max(at-s.r.now().Steady, 0)) * time.Millisecond
+	d := units.Duration(max(at-s.r.now().Steady, 0), time.Millisecond)
 	if s.timer == nil {
 		s.timer = s.r.o.Clock.AfterFunc(d, s.fire)
 	} else {

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group/internal/wire"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // commitInput is an OffsetCommit or TxnOffsetCommit of partitions that exist. The answer is a
@@ -53,7 +54,7 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 	}
 	expires := int64(-1)
 	if in.retention >= 0 {
-		expires = m.env.Now.Wall + in.retention
+		expires = units.Add(m.env.Now.Wall, in.retention)
 	}
 	codes := make([]int16, len(in.partitions))
 	for i := range in.partitions {
@@ -333,5 +334,5 @@ func (m *Machine) expiry(g shard.Group, k offsets.Key) (at int64, expires bool) 
 	if o.Expires >= 0 {
 		return o.Expires, expires
 	}
-	return start + m.cfg.OffsetRetentionMs, expires
+	return units.Add(start, m.cfg.OffsetRetentionMs), expires
 }

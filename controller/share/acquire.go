@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/window"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -334,7 +335,7 @@ func (p *partition) patience(member string, wait time.Duration, atLimit bool) ti
 		return wait
 	}
 	if since, holds := p.window.HeldSince(member); holds {
-		return min(wait, max(shortest, time.Duration(p.s.now().Steady-since)*time.Millisecond/fraction))
+		return min(wait, max(shortest, units.Duration(p.s.now().Steady-since, time.Millisecond)/fraction))
 	}
 	return wait
 }

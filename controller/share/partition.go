@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -121,7 +122,7 @@ func (p *partition) advance() {
 		return
 	}
 	p.timerAt = at
-	wait := time.Duration(at-now.Steady) * time.Millisecond
+	wait := units.Duration(at-now.Steady, time.Millisecond)
 	if p.timer == nil {
 		p.timer = p.s.tasks.After(wait, func() { p.whileOpen(func() { p.timerAt = 0 }) })
 	} else {

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/source"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const (
@@ -103,7 +104,7 @@ func (x *exchange) serveFetch(conn uint64, req *kmsg.ShareFetchRequest) error {
 		Bytes: min(int(req.MaxBytes), x.s.o.Config.Broker().FetchMaxBytes, maxFetchBytes),
 	}
 	x.minBytes, x.limit = min(int(req.MinBytes), x.demand.Bytes), x.s.limitOf(req)
-	wait := min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxWait)
+	wait := min(units.Duration(req.MaxWaitMillis, time.Millisecond), maxWait)
 	if req.MaxRecords <= 0 || x.spares {
 		wait = 0
 	}

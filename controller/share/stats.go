@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // PartitionStats describes a share partition that this broker leads. Counters start when the broker opens it.
@@ -52,7 +53,7 @@ func (p *partition) stats() PartitionStats {
 	}
 	if stats.Backlog > 0 {
 		if at := p.reader.TimestampAt(max(p.window.Start(), p.log.LogStart())); at >= 0 {
-			stats.OldestAge = time.Duration(max(0, p.s.now().Wall-at)) * time.Millisecond
+			stats.OldestAge = units.Duration(max(0, p.s.now().Wall-at), time.Millisecond)
 		}
 	}
 	return stats

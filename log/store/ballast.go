@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -56,7 +57,7 @@ func (b *ballast) fill(fsys vfs.FS, dir string, reserve int64) {
 	if want <= 0 || b.full.Load() {
 		return
 	}
-	if free, err := fsys.Free(dir); err != nil || free < reserve+want {
+	if free, err := fsys.Free(dir); err != nil || free < units.Add(reserve, want) {
 		return
 	}
 	b.mu.Lock()

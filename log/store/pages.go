@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -116,7 +117,7 @@ func (p *pages) appended(l *Log, followed bool) {
 	if !strict {
 		p.mu.flush = append(p.mu.flush, r)
 	}
-	busy := !strict || q.held > q.budget+pageSlack
+	busy := !strict || q.held > units.Add(q.budget, pageSlack)
 	p.mu.Unlock()
 	if busy {
 		p.wake(0)

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -73,7 +74,7 @@ func (c *scrubber) untilDue(interval time.Duration) time.Duration {
 		c.state.Store(&state)
 	}
 	restedMs := now - state.IdleSinceMs
-	return time.Duration(max(interval.Milliseconds()-restedMs, 0)) * time.Millisecond
+	return units.Duration(max(interval.Milliseconds()-restedMs, 0), time.Millisecond)
 }
 
 // scrub completes the current pass, or a new one. An error means that the store is closing or has failed.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // Connected tells that frames can be exchanged with a peer, which has proved that it is node and said
@@ -132,7 +133,7 @@ func (m *Machine) beat(now time.Time, p *peer, f *frame) {
 }
 
 func (m *Machine) diskStalled(f *frame) bool {
-	return time.Duration(f.diskAge)*time.Millisecond > m.cfg.StallAfter
+	return units.Duration(f.diskAge, time.Millisecond) > m.cfg.StallAfter
 }
 
 // stalls reports whether the sender of a beat is to be replaced because of its disk.

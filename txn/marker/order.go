@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // Tags of our own in what brokers send each other (K3); all numbers are big endian.
@@ -59,7 +60,7 @@ func stamp(m *kmsg.WriteTxnMarkersRequestMarker, shard kafkaproto.PartitionID, c
 func patienceOf(req *kmsg.WriteTxnMarkersRequest) (wait time.Duration) {
 	for i := range req.Markers { // all have the same
 		if b := tagOf(&req.Markers[i].UnknownTags, tagPatience); len(b) == 4 {
-			wait = time.Duration(binary.BigEndian.Uint32(b)) * time.Millisecond
+			wait = units.Duration(binary.BigEndian.Uint32(b), time.Millisecond)
 		}
 	}
 	return wait

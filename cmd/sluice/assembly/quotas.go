@@ -5,12 +5,13 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/throttle"
 	"github.com/sluicelog/sluice/controller/quota"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 func (b *Broker) newQuotaMeter() *throttle.Meter {
 	number := b.o.Config.Layers().BrokerNumber
 	windows := func(count, seconds string) throttle.Windows {
-		return throttle.Windows{Count: number(count), Size: time.Duration(number(seconds)) * time.Second}
+		return throttle.Windows{Count: number(count), Size: units.Duration(number(seconds), time.Second)}
 	}
 	return throttle.New(throttle.Options{
 		Clock: b.o.Clock, Rules: func() quota.Store { return b.Controller.Image() },

@@ -22,6 +22,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // nodeReportTimeout is longer than a node takes to give up.
@@ -41,7 +42,7 @@ If a part is missing, the command writes the rest, lists the gaps in missing.txt
 		Annotations: map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			name := append(args, time.Now().UTC().Format("sluice-report-20060102-150405.zip"))[0]
-			return e.adminFor(e.timeout+nodeReportTimeout, func(ctx context.Context, c *client) error {
+			return e.adminFor(units.Add(e.timeout, nodeReportTimeout), func(ctx context.Context, c *client) error {
 				report, err := collectReport(ctx, c, e.timeout)
 				if err != nil {
 					return err

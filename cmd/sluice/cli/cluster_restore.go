@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const restorePoll = 200 * time.Millisecond
@@ -139,7 +140,7 @@ func (e *env) followRestore(c *client, report restore.Report) (_ restore.Report,
 
 // restoreRequest retries a request until --timeout. It waits for a plan as long as that takes.
 func (e *env) restoreRequest(c *client, req restore.Request) (restore.Report, error) {
-	ctx, cancel := context.WithTimeout(e.ctx, e.timeout+time.Duration(req.Timeout())*time.Millisecond)
+	ctx, cancel := context.WithTimeout(e.ctx, units.Add(e.timeout, units.Duration(req.Timeout(), time.Millisecond)))
 	defer cancel()
 	retries, stop := context.WithTimeout(ctx, e.timeout)
 	defer stop()

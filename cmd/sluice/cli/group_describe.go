@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 func (e *env) groupDescribeCommand() *cobra.Command {
@@ -178,7 +179,7 @@ func lagText(ms *int64) string {
 	if ms == nil {
 		return "?"
 	}
-	d := time.Duration(*ms) * time.Millisecond
+	d := units.Duration(*ms, time.Millisecond)
 	steps := []time.Duration{time.Millisecond, time.Second, time.Minute}
 	at := slices.IndexFunc([]time.Duration{time.Second, time.Hour}, func(b time.Duration) bool { return d < b })
 	if at < 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 func (e *env) mirrorCommand() *cobra.Command {
@@ -57,7 +58,7 @@ func (e *env) onMirror(cmd *cobra.Command, run func(c *client, name string) erro
 func (e *env) mirrorRequest(c kmsg.Requestor, req *mirrors.Request) (mirrors.Status, error) {
 	timeout := e.timeout
 	if req.Action != mirrors.Describe {
-		timeout += mirrors.TimeoutMillis * time.Millisecond
+		timeout = units.Add(timeout, mirrors.TimeoutMillis*time.Millisecond)
 	}
 	ctx, cancel := context.WithTimeout(e.ctx, timeout)
 	defer cancel()

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // produceFlags are the flags of produce.
@@ -99,7 +100,7 @@ func (o *produceFlags) options(e *env, topic string) ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codecs[codec]), kgo.ProducerLinger(o.linger),
 		kgo.AllowAutoTopicCreation(),
-		kgo.ProduceRequestTimeout(e.timeout), kgo.ProducerBatchMaxBytes(o.maxBytes),
+		kgo.ProduceRequestTimeout(units.Duration(units.Millis32(e.timeout), time.Millisecond)), kgo.ProducerBatchMaxBytes(o.maxBytes),
 		kgo.UnknownTopicRetries(3),
 		kgo.AlwaysRetryEOF(), // A proxy closes new connections while its broker is down, and --timeout must cover that.
 	}

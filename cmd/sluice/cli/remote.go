@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 func (e *env) remoteCommand() *cobra.Command {
@@ -117,7 +118,7 @@ func tierCells(t *remotestorage.Tier) []string {
 	}
 	return []string{
 		known(t.LocalStart), known(t.UploadedEnd), bytesText(t.LocalBytes), bytesText(t.RemoteBytes), bytesText(t.PendingBytes),
-		(time.Duration(t.LagMs) * time.Millisecond).Round(time.Second).String(), t.State,
+		units.Duration(t.LagMs, time.Millisecond).Round(time.Second).String(), t.State,
 	}
 }
 
@@ -330,7 +331,7 @@ func (e *env) remoteClaim(ctx context.Context, c *client, yes, dryRun, force boo
 		return err
 	}
 	e.say("waiting about %v until the previous owner can no longer write", plan.Lease())
-	ctx, cancel = context.WithTimeout(ctx, 2*plan.Lease()+e.timeout)
+	ctx, cancel = context.WithTimeout(ctx, units.Add(2*plan.Lease(), e.timeout))
 	defer cancel()
 	if err := objects.Claim(ctx, c.service(), e.timeout); err != nil {
 		return err

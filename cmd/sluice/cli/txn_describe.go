@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/txns"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -73,5 +74,5 @@ func timeoutText(ms int32) string {
 	if ms == math.MaxInt32 {
 		return "none"
 	}
-	return (time.Duration(ms) * time.Millisecond).String()
+	return units.Duration(ms, time.Millisecond).String()
 }

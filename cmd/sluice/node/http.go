@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/sso"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // httpAccess translates the security settings for the HTTP listeners.
@@ -34,7 +35,7 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		Transactions:  h.Transactions, AllowedHosts: h.AllowedHosts, OwnHosts: ownHosts(cfg, h),
 		MaxConns:        maxConns,
 		MaxFailedLogins: int(n.config.Layers().BrokerNumber("sluice.http.max.failed.logins")),
-		WriteTimeout:    time.Duration(n.config.Layers().BrokerNumber("sluice.http.write.timeout.ms")) * time.Millisecond,
+		WriteTimeout:    units.Duration(n.config.Layers().BrokerNumber("sluice.http.write.timeout.ms"), time.Millisecond),
 		Metrics:         static.Get("sluice.http.metrics"),
 
 		AllowMissingCertificate: static.Get("sluice.http.allow.missing.certificate") == "true",

@@ -56,7 +56,7 @@ func forClients(ctx context.Context) (context.Context, context.CancelFunc) {
 	if !bounded {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeout(ctx, time.Until(end)*2/3)
+	return context.WithTimeout(ctx, time.Until(end)/3*2)
 }
 
 func (n *Node) shutdown(ctx context.Context) error {

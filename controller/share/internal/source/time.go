@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const maxTimeLength = 128
@@ -97,5 +99,5 @@ func (f timeFields) millis() (int64, bool) {
 		offset = -offset
 	}
 	nanos, _ := strconv.Atoi((f.text("fraction") + "000000000")[:9])
-	return roundUp(t.Add(time.Duration(f.number("second")-offset)*time.Second + time.Duration(nanos))), true
+	return roundUp(t.Add(units.Duration(f.number("second")-offset, time.Second) + time.Duration(nanos))), true
 }

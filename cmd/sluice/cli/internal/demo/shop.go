@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const (
@@ -116,7 +117,7 @@ func (s *Shop) backfill(ctx context.Context) error {
 			if err := s.encoders[r.Topic].Encode(ctx, r); err != nil {
 				return err
 			}
-			r.Timestamp = time.Now().Add(-time.Duration(backfillSteps-n) * time.Second)
+			r.Timestamp = time.Now().Add(-units.Duration(backfillSteps-n, time.Second))
 			all = append(all, r)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // deletedAfter is the time after which an unknown topic counts as deleted. A broker may learn of a new topic late.
@@ -62,7 +63,7 @@ func (m *member) heartbeat(ctx context.Context) (time.Duration, error) {
 	if len(m.assigned) == 0 {
 		return failurePause, nil
 	}
-	return max(time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond, failurePause), nil
+	return max(units.Duration(resp.HeartbeatIntervalMillis, time.Millisecond), failurePause), nil
 }
 
 // layout returns the assigned partitions by their leaders.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const (
@@ -37,7 +38,7 @@ func (w *worker) send(ctx context.Context, r *request) response {
 		req.UnknownTags.Set(share.SpareTag, binary.BigEndian.AppendUint32(nil, uint32(r.records)))
 	} else if r.records > 0 {
 		req.MaxRecords, req.BatchSize, req.MinBytes, req.MaxBytes = int32(r.records), int32(r.records), 1, fetchBytes
-		req.MaxWaitMillis = int32(r.wait.Milliseconds())
+		req.MaxWaitMillis = units.Millis32(r.wait)
 	}
 	if r.records > 0 {
 		req.UnknownTags.Set(share.SlotsTag, binary.BigEndian.AppendUint32(nil, uint32(w.Concurrency)))

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const (
@@ -287,7 +289,7 @@ func (w *worker) receive(ctx context.Context, r response) {
 		ses.acks = append(ses.acks, ack{j.Partition, j.Offset, Release, ""})
 	}
 	jobs = jobs[:min(len(jobs), r.records)]
-	lock := time.Duration(r.AcquisitionLockTimeoutMillis) * time.Millisecond
+	lock := units.Duration(r.AcquisitionLockTimeoutMillis, time.Millisecond)
 	w.responded(r.request, now, len(jobs), lock, refused)
 	for _, j := range jobs {
 		l := &lease{partition: j.Partition, offset: j.Offset, session: ses, spared: r.spares}

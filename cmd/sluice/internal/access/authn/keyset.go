@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const (
@@ -84,7 +85,7 @@ func (k *keySet) load(ctx context.Context, previous *keySetState) {
 	next := &keySetState{keys: keys, at: k.clock.Now()}
 	if err != nil {
 		next.keys, next.failed = previous.keys, true
-		next.backoff = min(max(2*previous.backoff, k.minBackoff), k.maxBackoff)
+		next.backoff = min(max(units.Add(previous.backoff, previous.backoff), k.minBackoff), k.maxBackoff)
 		k.logger.Warn("failed to load the OAuth signing keys; only tokens of the cached keys are accepted until a retry succeeds",
 			"url", k.url.Redacted(), "cached", len(next.keys), "error", err)
 	} else if len(keys) == 0 && (previous.at.IsZero() || previous.failed || len(previous.keys) > 0) {

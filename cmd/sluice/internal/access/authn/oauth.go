@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // signingAlgorithms are asymmetric: with "none" or HMAC, anyone who can read the key set could create tokens.
@@ -59,7 +60,7 @@ func newOAuthVerifier(settings scope, keys *keySet, c clock.Clock) (*oauthVerifi
 		audiences: settings.list("sasl.oauthbearer.expected.audience"),
 		nameClaim: settings.get(nameClaimKey),
 		trustName: trustsNames(settings.static),
-		skew:      time.Duration(settings.number("sasl.oauthbearer.clock.skew.seconds")) * time.Second,
+		skew:      units.Duration(settings.number("sasl.oauthbearer.clock.skew.seconds"), time.Second),
 	}, nil
 }
 

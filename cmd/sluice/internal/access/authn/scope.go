@@ -1,12 +1,12 @@
 package authn
 
 import (
-	"math"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // scope reads the settings of a broker, a listener, or a mechanism on a listener. The longest prefix wins.
@@ -60,5 +60,5 @@ func (s scope) number(key string) int64 {
 }
 
 func (s scope) millis(key string) time.Duration {
-	return time.Duration(min(max(s.number(key), 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	return units.Duration(max(s.number(key), 0), time.Millisecond)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const (
@@ -73,7 +74,7 @@ func Load(static *config.Static, c clock.Clock, n network.Network, logger *slog.
 		oauth: oauth2.Config{
 			ClientID: s.Get(clientKey), ClientSecret: s.Get(secretKey), RedirectURL: s.Get(redirectKey), Scopes: s.list(scopesKey),
 		},
-		session: time.Duration(config.NewResolver(static).Layers().BrokerNumber(sessionKey)) * time.Millisecond,
+		session: units.Duration(config.NewResolver(static).Layers().BrokerNumber(sessionKey), time.Millisecond),
 		calls:   memory.NewSlots(maxCalls), tasks: task.NewGroup(c, nil),
 	}, nil
 }

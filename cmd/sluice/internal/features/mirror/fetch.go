@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	async "github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -117,7 +118,7 @@ func (c *copier) charge(bytes int, rate int64, took time.Duration) {
 	if c.bytes += int64(bytes); rate > 0 {
 		// A response that has stalled must not earn a burst.
 		credit := max(scanInterval, min(took, fetchWaitMillis*time.Millisecond+4*c.roundTrip))
-		c.paidAt = max(c.paidAt, c.r.o.Clock.Steady()-credit) + time.Duration(bytes)*time.Second/time.Duration(rate)
+		c.paidAt = max(c.paidAt, c.r.o.Clock.Steady()-credit) + units.Duration(bytes, time.Second)/time.Duration(rate)
 	}
 }
 

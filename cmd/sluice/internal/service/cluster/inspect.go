@@ -25,6 +25,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // probeTimeout is how long a broker may take to report on itself before it counts as unreachable. The console knows no
@@ -155,7 +156,7 @@ func (b *Broker) probe(whole context.Context, c *service.Client, partitions int)
 		return nil
 	}
 	// The broker has responded, and its next response takes longer with each partition.
-	ctx, cancel = context.WithTimeout(whole, limit+time.Duration(partitions)*time.Millisecond/2)
+	ctx, cancel = context.WithTimeout(whole, limit+units.Duration(partitions, time.Millisecond)/2)
 	defer cancel()
 	roundtrip.Together(func() { b.probeDisk(ctx, at) }, func() { err = b.probeReplicas(ctx, at) })
 	return err

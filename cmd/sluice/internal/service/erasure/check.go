@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // Remnant is a place that has a value of a key, or that could not be searched.
@@ -228,7 +229,7 @@ func (j *judge) remnant(ctx context.Context, v sighting) Remnant {
 		r.Note = "uploads have stopped; see sluice remote status"
 		r.NeedsAction = true
 	case newest.found && v.WithinMs >= 0:
-		r.GoneByMs = newest.Timestamp + v.WithinMs
+		r.GoneByMs = units.Add(newest.Timestamp, v.WithinMs)
 	case v.WithinMs >= 0:
 		r.GoneByMs = j.nowMs + v.WithinMs
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const pollEvery = 250 * time.Millisecond
@@ -22,7 +23,7 @@ func (r *Report) Owned() bool {
 }
 
 // Lease is how long a claim takes.
-func (r *Report) Lease() time.Duration { return time.Duration(r.leaseMs) * time.Millisecond }
+func (r *Report) Lease() time.Duration { return units.Duration(r.leaseMs, time.Millisecond) }
 
 // PlanClaim returns the state that a claim would replace. It fails if the brokers name different stores, because a
 // claim would then take one of them at random.

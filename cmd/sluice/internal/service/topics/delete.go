@@ -63,7 +63,7 @@ func PlanDelete(ctx context.Context, c *service.Client, names []string) ([]Loss,
 func activeGroups(ctx context.Context, c *service.Client) (map[string][]string, error) {
 	if deadline, ok := ctx.Deadline(); ok { // The deletion needs the rest.
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*2/3)
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/3*2)
 		defer cancel()
 	}
 	listed, incomplete := c.Groups().List(ctx)

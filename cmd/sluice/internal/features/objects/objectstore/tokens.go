@@ -17,6 +17,8 @@ import (
 
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/jwt"
+
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const (
@@ -84,7 +86,7 @@ func (h host) requestToken(ctx context.Context, method, address, header, value s
 	if err != nil || malformed != nil || resp.StatusCode != http.StatusOK || r.Token == "" || seconds <= 0 {
 		return keys{}, cmp.Or(err, noToken(resp, body))
 	}
-	k := keys{bearer: r.Token, expires: sent.Add(time.Duration(seconds) * time.Second)}
+	k := keys{bearer: r.Token, expires: sent.Add(units.Duration(seconds, time.Second))}
 	if on, err := r.ExpiresOn.Int64(); err == nil && on > sent.Unix() && on < k.expires.Unix() { // the service has cached the token
 		k.expires = time.Unix(on, 0)
 	}

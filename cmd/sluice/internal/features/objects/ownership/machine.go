@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 const (
@@ -54,7 +55,7 @@ func (m *machine) renewal(r reading, claim meta.RemoteOwner, now time.Duration, 
 // pause is how long the owner object must not be written, after a write by any node or a failure.
 func (m *machine) pause(r reading, now time.Duration, nowMs int64) time.Duration {
 	if age := nowMs - r.WrittenMs; r.Token != "" && age >= 0 && age < m.gap().Milliseconds() {
-		return max(m.quietUntil-now, m.gap()-time.Duration(age)*time.Millisecond)
+		return max(m.quietUntil-now, m.gap()-units.Duration(age, time.Millisecond))
 	}
 	return m.quietUntil - now
 }

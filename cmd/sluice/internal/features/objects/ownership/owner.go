@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -34,7 +35,7 @@ type owner struct {
 
 // lease is 0 if the writer has not stated it.
 func (o owner) lease() time.Duration {
-	return time.Duration(min(max(o.LeaseMs, 0), maxLease.Milliseconds())) * time.Millisecond
+	return units.Duration(min(max(o.LeaseMs, 0), maxLease.Milliseconds()), time.Millisecond)
 }
 
 // reading is what a prefix holds. An owner object that cannot be decoded has no token, and so is foreign.

@@ -1,6 +1,10 @@
 package transit
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/units"
+)
 
 const (
 	// toleratedFailures are each followed by a prompt test, because large stores fail a few requests in a thousand.
@@ -49,7 +53,7 @@ func (b *breaker) fail(now time.Duration) {
 
 func pauseAfter(failures int) time.Duration {
 	if failures <= toleratedFailures {
-		return time.Duration(failures-1) * time.Second
+		return units.Duration(failures-1, time.Second)
 	}
 
 	pause := firstPause
