@@ -1,8 +1,6 @@
 package meta
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -38,48 +36,25 @@ func (i *Image) BetterLeader(racks []string, replicas []kafkaproto.NodeID) (id k
 	return id, ok
 }
 
-// checkLeaderRack rejects the choice of a preferred leader that the balancer would undo.
-//
-// Kafka's tools generate plans without regard to the order, so a request that changes the brokers passes, and the balancer
-// orders them later. Sluice's own tools, which send IfReplicas, would wait for the order that they asked for.
-func (e *execution) checkLeaderRack(t *Topic, r ReassignPartition) error {
-	racks := e.image.LeaderRacks(t.Config, e.env.Static)
-	current := t.Partitions[r.Partition].Target()
-	if len(racks) == 0 || r.Replicas[0] == current[0] {
-		return nil
-	}
-
-	sameBrokers := slices.Equal(slices.Sorted(slices.Values(current)), slices.Sorted(slices.Values(r.Replicas)))
-	better, found := e.image.BetterLeader(racks, r.Replicas)
-	if !found || (!sameBrokers && r.IfReplicas == nil) {
-		return nil
-	}
-	return kafkaproto.Faultf(kerr.PolicyViolation, "Broker %d cannot be the preferred leader of %s:%d, because %s prefers the rack of "+
-		"broker %d. Choose that broker, or change the topic's setting.", r.Replicas[0], t.Name, r.Partition, config.LeaderRacksKey, better)
-}
-
 // RackCheck returns the check for the registered brokers. It does not know their disks.
 func (i *Image) RackCheck() placement.RackCheck { return placement.NewRackCheck(i.candidates(nil)) }
 
-// checkListedRacks rejects a move out of a listed rack if the balancer would move a replica back there. As in
-// checkLeaderRack, the plans of Kafka's tools pass. A replica may always leave a broker that is unusable or filling.
-func (e *execution) checkListedRacks(t *Topic, r ReassignPartition) error {
+// checkRacks rejects a reassignment that the balancer would undo, if it comes from Sluice's own tools. They send
+// IfReplicas, and would wait for what they asked for. Kafka's tools generate plans without regard to leader racks, so
+// their requests pass, and the balancer corrects the result.
+func (e *execution) checkRacks(t *Topic, r ReassignPartition) error {
 	racks := e.image.LeaderRacks(t.Config, e.env.Static)
-	if len(racks) == 0 || r.IfReplicas == nil || !e.layers.BrokerFlag("sluice.balancer.enable") {
+	if len(racks) == 0 || r.IfReplicas == nil {
 		return nil
 	}
 
-	back, found := placement.NewRackCheck(e.candidates()).Adds(racks, r.Replicas)
-	if !found {
-		return nil
+	p := placement.Partition{
+		ID:    kafkaproto.PartitionID{Topic: t.ID, Partition: r.Partition},
+		Topic: t.Name, Replicas: t.Partitions[r.Partition].Target(), LeaderRacks: racks,
 	}
-
-	rack, current := e.image.Node(back).Rack, t.Partitions[r.Partition].Target()
-	for _, b := range e.usable() {
-		if b.Rack == rack && slices.Contains(current, b.ID) && b.Disk.Pressure() == 0 {
-			return kafkaproto.Faultf(kerr.PolicyViolation, "Partition %s:%d cannot leave rack %q, because %s lists it and the balancer "+
-				"would move a replica back. Keep broker %d, or change the topic's setting.", t.Name, r.Partition, rack, config.LeaderRacksKey, b.ID)
-		}
+	balances := e.layers.BrokerFlag("sluice.balancer.enable")
+	if why := placement.NewRackCheck(e.candidates()).Objection(p, r.Replicas, balances); why != "" {
+		return kafkaproto.Faultf(kerr.PolicyViolation, "%s", why)
 	}
 	return nil
 }

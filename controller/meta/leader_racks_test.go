@@ -75,8 +75,9 @@ func TestReassignmentAgainstLeaderRacks(t *testing.T) {
 		free     int64 // on broker 3, of 100
 		want     string
 	}{
-		"another leader":              {to: ids{2, 3, 1}, want: "POLICY_VIOLATION"},
-		"another leader in a drain":   {to: ids{2, 1, 3}, drained: true},
+		"another leader":              {to: ids{2, 3, 1}, seen: ids{3, 2, 1}, want: "POLICY_VIOLATION"},
+		"an order by Kafka's tools":   {to: ids{2, 3, 1}},
+		"another leader in a drain":   {to: ids{2, 1, 3}, seen: ids{3, 2, 1}, drained: true},
 		"a move by Sluice's tools":    {to: ids{4, 3, 2}, seen: ids{3, 2, 1}, want: "POLICY_VIOLATION"},
 		"a move by Kafka's tools":     {to: ids{4, 3, 2}},
 		"a move out of the racks":     {to: ids{4, 1}, seen: ids{3, 2, 1}, want: "POLICY_VIOLATION"},

@@ -102,10 +102,7 @@ func (e *execution) reassign(
 			return p.Version, kafkaproto.Faultf(kerr.InvalidReplicationFactor,
 				"The replication factor is changed from %d to %d", have, len(target))
 		}
-		if err := e.checkLeaderRack(t, r); err != nil {
-			return p.Version, err
-		}
-		if err := e.checkListedRacks(t, r); err != nil {
+		if err := e.checkRacks(t, r); err != nil {
 			return p.Version, err
 		}
 	}
