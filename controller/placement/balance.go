@@ -235,7 +235,10 @@ func (w *work) racksAllow(p *part, from, to *node) bool {
 // as many brokers as lie between: on each edge of the way a partition that the one leads gets the
 // other, which has a replica of it, as its leader. Nothing is copied.
 func (w *work) reorder(s spot) bool {
-	way := w.way(s)
+	way := w.way(s, false)
+	if way == nil {
+		way = w.way(s, true)
+	}
 	if way == nil {
 		return false
 	}
@@ -259,9 +262,9 @@ type edge struct {
 
 // way finds the shortest way that makes leaders more even at s, to the broker with the most to give
 // or the most room; nil when there is none.
-func (w *work) way(s spot) []edge {
+func (w *work) way(s spot, withCoordinators bool) []edge {
 	over := s.n.load[Leaders] > w.mean[Leaders]
-	edges := w.edges(over)
+	edges := w.edges(over, withCoordinators)
 	came := map[*node]edge{s.n: {}}
 	var end *node
 	for queue := []*node{s.n}; len(queue) > 0 && end == nil; {
@@ -323,11 +326,14 @@ func (w *work) takesLeaders(n *node) bool {
 
 // edges lists, by the broker that leads or, for the way back, by the one that could, one partition
 // for each pair of brokers.
-func (w *work) edges(forward bool) map[*node][]edge {
+func (w *work) edges(forward, withCoordinators bool) map[*node][]edge {
 	type pair struct{ from, to *node }
 	seen := make(map[pair]bool)
 	all := make(map[*node][]edge)
-	for _, p := range w.parts {
+	for p := range coordinatorsLast(w.parts) {
+		if p.coordinates() && !withCoordinators {
+			break
+		}
 		from := w.byID[p.Replicas[0]]
 		if !p.still() || from == nil || p.pinned() {
 			continue

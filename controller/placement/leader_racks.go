@@ -203,7 +203,7 @@ func (p *part) pinnedTo(n *node) bool { return p.pinned() && p.Replicas[0] == n.
 
 // passLeader makes an equally good replica the preferred leader of one partition.
 func (w *work) passLeader(from, to *node) bool {
-	for _, p := range from.on {
+	for p := range coordinatorsLast(from.on) {
 		if !p.pinnedTo(from) || !p.still() || !slices.Contains(p.Replicas, to.ID) || w.rank(p, to.ID) != w.rank(p, from.ID) {
 			continue
 		}
@@ -228,7 +228,7 @@ func (w *work) moveLeader(from, to *node) bool {
 	})
 	slices.SortStableFunc(back, func(a, b *part) int { return cmp.Compare(a.Bytes, b.Bytes) })
 
-	for _, p := range from.on {
+	for p := range coordinatorsLast(from.on) {
 		if !p.pinnedTo(from) || !p.still() || slices.Contains(p.Replicas, to.ID) || !to.holds(p, floor) {
 			continue
 		}

@@ -157,7 +157,7 @@ type Evenness struct {
 	Least, Most float64
 	// LeastOn and MostOn are the brokers with the least and the most.
 	LeastOn, MostOn kafkaproto.NodeID
-	Within          bool // within tolerance
+	Within          bool // within tolerance, apart from the leaders that LeaderRacks place
 }
 
 // Plan is what to do next, and why no more.

@@ -289,13 +289,17 @@ func (w *work) evenness() []Evenness {
 				continue
 			}
 			x := n.load[m]
+			e.Within = e.Within && w.excess(m, x) == 0
+			if m == Leaders {
+				x += float64(n.pinned)
+				e.Mean += float64(n.pinned) / float64(w.takers)
+			}
 			if e.LeastOn < 0 || x < e.Least {
 				e.Least, e.LeastOn = x, n.ID
 			}
 			if e.MostOn < 0 || x > e.Most {
 				e.Most, e.MostOn = x, n.ID
 			}
-			e.Within = e.Within && w.excess(m, x) == 0
 		}
 		all = append(all, e)
 	}
