@@ -298,7 +298,7 @@ func (s *Store) openLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition,
 		return nil, fmt.Errorf("open log %s with topic id %s: its directory belongs to topic id %s",
 			tp, id.Topic, other.id.Topic)
 	}
-	if s.o.MaxLogs > 0 && len(s.mu.logs) >= s.o.MaxLogs {
+	if s.atMaxLogsLocked() {
 		return nil, fmt.Errorf("create log %s: this broker has %d partitions, and the open file limit allows no "+
 			"more (ulimit -n)", tp, len(s.mu.logs))
 	}
@@ -322,7 +322,7 @@ func (s *Store) createLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartitio
 	l := newLog(s, id, tp)
 	l.SetConfig(c)
 	if _, err := s.fs.Stat(l.dir); err == nil {
-		return nil, fmt.Errorf("directory %s already exists and is not a Sluice log", l.dir)
+		return nil, s.occupiedLocked(l)
 	}
 	if err := errors.Join(l.releaseWALLocked(), s.wal.kept.makeWayForNewLog(l)); err != nil { // of an earlier replica; nothing else can reach l yet
 		return nil, err
@@ -339,6 +339,27 @@ func (s *Store) createLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartitio
 	}
 	return l, nil
 }
+
+// occupiedLocked explains why the directory of a new log exists. A user may remove a directory that is called foreign.
+func (s *Store) occupiedLocked(l *Log) error {
+	if topic, err := segment.ReadMetadata(s.fs, l.dir); err == nil {
+		owner := s.mu.logs[kafkaproto.PartitionID{Topic: topic, Partition: l.tp.Partition}]
+		if owner != nil && strings.EqualFold(owner.tp.Topic, l.tp.Topic) {
+			return fmt.Errorf("directory %s holds the records of topic %s, because the file system ignores case; do not "+
+				`remove it; run "sluice topic delete %s" and choose another name`, l.dir, owner.tp.Topic, l.tp.Topic)
+		}
+	}
+	return fmt.Errorf("directory %s already exists and is not a Sluice log", l.dir)
+}
+
+// AtMaxLogs reports whether Options.MaxLogs prevents new logs.
+func (s *Store) AtMaxLogs() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.atMaxLogsLocked()
+}
+
+func (s *Store) atMaxLogsLocked() bool { return s.o.MaxLogs > 0 && len(s.mu.logs) >= s.o.MaxLogs }
 
 // StartSolo begins a leadership over each log with one voter: a no-op with the next term for each
 // log that was written to since its last no-op, in one commit of the journal (ruling 7). A log that
