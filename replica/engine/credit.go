@@ -41,6 +41,9 @@ const (
 // FreeSpace returns the free bytes of this broker's disk and its reserve, or zeros if it keeps no reserve.
 func (e *Engine) FreeSpace() (free, reserve int64) { return e.store.FreeSpace() }
 
+// AtMaxLogs reports whether the open file limit prevents new partitions on this broker.
+func (e *Engine) AtMaxLogs() bool { return e.store.AtMaxLogs() }
+
 // BrokerSpace takes the FreeSpace of another broker. It must be called for each beat, because that renews the credit.
 func (e *Engine) BrokerSpace(n kafkaproto.NodeID, free, reserve int64) {
 	c := &e.credit

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/group"
 )
 
@@ -44,7 +45,7 @@ func (r *replicated) filesFirst() bool {
 	o.busy = true
 	r.e.spawn(func(context.Context) {
 		done, err := r.p.log.TrimWindow(have, filesFrom)
-		if err != nil {
+		if err != nil && !vfs.IsNoSpace(err) { // The store reports a full disk once, and entries work too.
 			r.e.log.Warn("failed to trim the retained Raft log; new replicas receive entries instead of a snapshot", "partition", r.p.tp.String(), "error", err)
 		}
 		r.do(func(*group.Group) { o.busy, o.done = false, done || err != nil })

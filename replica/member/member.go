@@ -68,6 +68,7 @@ type Member struct {
 		machine *liveness.Machine
 		timer   clock.Timer
 		closed  bool
+		relayed []relayedPeer // not logged yet
 	}
 	tasks *task.Group
 }
@@ -174,11 +175,7 @@ func (m *Member) handOn(out *liveness.Output) {
 		m.log.Warn("broker stays down because its disk is stalled; check its device", "node", n)
 		m.engine.BrokerStalled(n)
 	}
-	for _, p := range out.Relayed {
-		if p.Alive {
-			m.log.Warn("broker is reachable only through other brokers; it cannot replicate with this one; check the link", "node", p.Node)
-		}
-	}
+	m.warnOfRelays(out.Relayed)
 	for _, p := range out.Full {
 		m.engine.BrokerFull(p.Node, p.Full)
 	}
