@@ -168,9 +168,25 @@ func (c *Confirmer) work(ctx context.Context) {
 			}
 		}
 		if failures := c.settle(r, to, err); failures == lostAfter && remote.IsBad(err) {
-			c.o.Logger.Warn("the committed manifest is missing or corrupt; this replica keeps its uploaded segments; run sluice remote verify",
-				"partition", r.log.TP().String(), "error", err)
+			c.logUnreadable(ctx, r.log, to, err)
 		}
+	}
+}
+
+// logUnreadable tells a lost manifest from one that the leader has replaced and deleted while this replica lagged.
+func (c *Confirmer) logUnreadable(ctx context.Context, l *store.Log, to bucket.Pointer, err error) {
+	if errors.Is(err, bucket.ErrNotFound) {
+		_, newest, newestErr := remote.NewestManifest(ctx, c.requests, prefixOf(l))
+		if newestErr == nil && newest.Manifest.Compare(to.Manifest) > 0 {
+			c.o.Logger.Info("a newer manifest has replaced that of this replica; it keeps its uploaded segments until it catches up",
+				"partition", l.TP().String())
+			return
+		}
+	}
+
+	if ctx.Err() == nil {
+		c.o.Logger.Warn("the committed manifest is missing or corrupt; this replica keeps its uploaded segments; run sluice remote verify",
+			"partition", l.TP().String(), "error", err)
 	}
 }
 

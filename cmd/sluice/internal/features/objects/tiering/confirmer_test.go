@@ -1,10 +1,13 @@
 package tiering
 
 import (
+	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/remotetest"
 	"github.com/sluicelog/sluice/log/store"
@@ -69,6 +72,33 @@ func TestMissingManifestVoidsAnEarlierConfirmation(t *testing.T) {
 		newer.Manifest.Counter++
 		r.confirmer.Track(l, newer)
 		r.await(interval, "the end of the confirmation", func() bool { return r.confirmer.End(l) == 0 })
+	})
+}
+
+func TestOutdatedManifestIsNotLoggedAsLost(t *testing.T) {
+	withRig(t, nil, func(r *rig) {
+		r.produce(100)
+		r.awaitUpload(2 * interval)
+		outdated := r.pointer()
+		r.produce(100)
+		r.awaitUpload(2 * interval)
+		r.awaitNoGarbage()
+		lost := r.pointer()
+		lost.Manifest.Counter++
+
+		for want, pointer := range map[string]bucket.Pointer{"a newer manifest": outdated, "missing or corrupt": lost} {
+			var out strings.Builder
+			o := r.confirmer.o
+			o.Logger = slog.New(slog.NewTextHandler(&out, nil))
+			follower := NewConfirmer(o)
+			follower.Track(r.partition().Log(), pointer)
+			time.Sleep(10 * maxBackoff)
+			follower.Close()
+
+			if got := out.String(); !strings.Contains(got, want) || strings.Count(got, "\n") != 1 {
+				r.t.Errorf("want one line with %q, got:\n%s", want, got)
+			}
+		}
 	})
 }
 
