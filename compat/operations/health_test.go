@@ -135,3 +135,14 @@ func TestHealthAdviceOnFullDiskOnBinary(t *testing.T) {
 	}
 	s.Holds("t", 0, 2)
 }
+
+func TestOpenFileLimitIsNamedOnBinary(t *testing.T) {
+	t.Parallel()
+	limited := cluster.Options{Within: []string{"sh", "-c", `ulimit -n 128 && exec "$@"`, "sh"}, ReadyWithin: time.Minute}
+	s := &rig{site.Of(t, cluster.Start(t, limited))}
+
+	s.Expect(0, `warning: replicas of \d+ partitions are offline`, "topic create orders -p 70")
+	s.reports("raise the open file limit (ulimit -n) of broker 1")
+	s.Sluice("topic delete orders --yes")
+	s.Healthy()
+}

@@ -112,16 +112,20 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form strin
 		e.say("applied %s", changes)
 	}
 	e.warnOfNewFilters(plan.Changes)
-	var listed, queues []string // In a dry run, the group of a new queue does not exist.
+	var racks, listed, queues []string // In a dry run, the group of a new queue does not exist.
 	for _, change := range plan.Changes {
 		if strings.HasSuffix(change.Field, config.AckedGroupsKey) {
 			listed = append(listed, change.To)
+		}
+		if strings.HasSuffix(change.Field, config.LeaderRacksKey) {
+			racks = append(racks, change.To)
 		}
 		if change.Kind == "queue" {
 			queues = append(queues, change.Name)
 		}
 	}
 	e.warnOfListedGroups(c, strings.Join(listed, ","), queues...)
+	e.warnOfUnknownRacks(c, strings.Join(racks, ","))
 	return nil
 }
 

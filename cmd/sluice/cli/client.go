@@ -38,6 +38,7 @@ type client struct {
 	// connectOpts are the options that only reach the cluster.
 	connectOpts []kgo.Opt
 	timeout     time.Duration
+	warn        func(text string)
 	// spares are closed with the client. They are nil near the cluster, and after a successor has taken them over.
 	spares *spare.Pool
 }
@@ -132,7 +133,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 		base = append(base, kgo.WithLogger(kgo.BasicLogger(logLineWriter{e.stderr}, kgo.LogLevelInfo, nil)))
 	}
 
-	first := &client{dialer: d, timeout: e.timeout, spares: d.spares}
+	first := &client{dialer: d, timeout: e.timeout, spares: d.spares, warn: e.serialWarnings()}
 	defer func() { first.spares.Close() }()
 	if first.connectOpts, err = e.logIn(ctx, base, mechanisms); err != nil {
 		return nil, err

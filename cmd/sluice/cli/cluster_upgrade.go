@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -69,6 +70,10 @@ func (e *env) upgradeCluster(ctx context.Context, c *client, dryRun bool, form s
 	report := planUpgrade(status)
 	blocked := report.blocked()
 	if blocked == nil && report.Target > report.Finalized {
+		for _, text := range report.warnings(func(id int32) map[string]string { return c.brokerSettings(ctx, id) }) {
+			e.warn("%s", text)
+		}
+
 		req := kmsg.NewPtrUpdateFeaturesRequest()
 		req.ValidateOnly = dryRun
 		req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{
@@ -152,6 +157,29 @@ func planUpgrade(status feature.Status) upgradeReport {
 		})
 	}
 	return report
+}
+
+// warnings names what the upgrade makes less available. From level 10 on, two brokers follow an internal topic's
+// replication factor of 2, and a majority of two replicas is both.
+func (r upgradeReport) warnings(settingsOf func(broker int32) map[string]string) (all []string) {
+	brokers := slices.DeleteFunc(slices.Clone(r.Brokers), func(b upgradeBroker) bool { return b.Controller })
+	if len(brokers) != 2 || r.Finalized >= feature.Level10 || r.Target < feature.Level10 {
+		return nil
+	}
+
+	first := settingsOf(int32(brokers[0].ID))
+	second := settingsOf(int32(brokers[1].ID))
+	for _, topic := range []struct{ key, users string }{
+		{key: "offsets.topic.replication.factor", users: "groups"},
+		{key: "transaction.state.log.replication.factor", users: "transactions"},
+		{key: "share.coordinator.state.topic.replication.factor", users: "queues"},
+	} {
+		if first[topic.key] == "2" || second[topic.key] == "2" {
+			all = append(all, fmt.Sprintf("with two brokers, %s=2 needs both from feature level 10 on: every restart stops all %s, "+
+				`and a lost disk stops them until "sluice recover"; add a third broker`, topic.key, topic.users))
+		}
+	}
+	return all
 }
 
 // blocked returns an error that names the blocking brokers, or nil.

@@ -32,3 +32,26 @@ func TestClusterUpgradeShowsBlockingBrokers(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+func TestClusterUpgradeWarnsOfTwoReplicas(t *testing.T) {
+	for _, c := range []struct {
+		from   feature.Level
+		more   []upgradeBroker
+		factor string
+		warns  bool
+	}{
+		{from: 9, factor: "2", warns: true},
+		{from: 9, factor: "2", more: []upgradeBroker{{ID: 3, Controller: true}}, warns: true},
+		{from: 9, factor: "2", more: []upgradeBroker{{ID: 3}}},
+		{from: 9, factor: "3"},
+		{from: 10, factor: "2"},
+	} {
+		report := upgradeReport{Finalized: c.from, Target: c.from + 1, Brokers: append([]upgradeBroker{{ID: 1}, {ID: 2}}, c.more...)}
+		got := report.warnings(func(int32) map[string]string {
+			return map[string]string{"offsets.topic.replication.factor": c.factor}
+		})
+		if strings.Contains(fmt.Sprint(got), "every restart stops all groups") != c.warns {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}

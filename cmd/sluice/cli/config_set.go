@@ -61,3 +61,10 @@ func (e *env) warnOfListedGroups(c *client, list string, exempt ...string) {
 		e.warn("%s", warning)
 	}
 }
+
+// warnOfUnknownRacks warns of the racks in a value of sluice.leader.racks that no broker has.
+func (e *env) warnOfUnknownRacks(c *client, list string) {
+	if warning := settings.UnknownRacks(e.ctx, c.service(), list); warning != "" {
+		e.warn("%s", warning)
+	}
+}

@@ -98,6 +98,7 @@ func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []mov
 		return there
 	})
 	if o.dryRun {
+		e.warnOfRejections(ctx, c, moves)
 		if o.form == "" {
 			o.form = formTable
 		}

@@ -110,6 +110,9 @@ func (e *env) lead(ctx context.Context, c *client, p kadm.PartitionDetail, to in
 		}
 		if all {
 			e.say("broker %d leads %s", to, id)
+			if at > 0 {
+				e.noteBalancer(ctx, c, p)
+			}
 			return p, nil
 		}
 		if !pause(ctx, wait) {

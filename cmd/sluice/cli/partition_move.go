@@ -37,6 +37,12 @@ after the command exits. Listing more or fewer brokers changes the replication f
 				if err != nil {
 					return err
 				}
+				if cancel && o.dryRun {
+					for _, p := range details {
+						e.say("would cancel any reassignment of %s", tp{topic: p.Topic, partition: p.Partition})
+					}
+					return nil
+				}
 				if cancel {
 					return e.cancelMoves(ctx, c, details)
 				}
@@ -45,7 +51,12 @@ after the command exits. Listing more or fewer brokers changes the replication f
 				for _, p := range details {
 					moves = append(moves, moveRow{Topic: p.Topic, Partition: p.Partition, From: some(p.Replicas), To: to}.Weighed(sizes))
 				}
-				return e.carryOut(ctx, c, &o, moves)
+				if err := e.carryOut(ctx, c, &o, moves); err != nil || o.dryRun {
+					return err
+				}
+
+				e.noteBalancer(ctx, c, details[0])
+				return nil
 			})
 		},
 	}

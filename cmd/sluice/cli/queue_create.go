@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // queueFlags are the flags that queue create and queue alter share.
@@ -90,6 +91,7 @@ func (e *env) queueCreate(ctx context.Context, c *client, spec queues.Spec, form
 	}
 	e.say("%s queue %s: %s, %s, share group %s, dead-letter topic %s", verb, q.Name, count(int64(q.Partitions), "partition"),
 		count(int64(q.Replicas), "replica"), q.Name, q.DeadLetterTopic)
+	e.warnOfUnknownRacks(c, spec.Topic.Config[config.LeaderRacksKey])
 	return e.showQueue(q, form)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
@@ -14,8 +15,18 @@ import (
 // service adapts the client to the operations that the command line shares with the HTTP API and the console.
 func (c *client) service() *service.Client {
 	return &service.Client{Client: c.Client, Admin: c.adm, Options: c.connectOpts, Style: service.Style{
-		Location: " on " + strings.Join(c.dialer.seeds, ","), Advise: remedy, Quote: quoteCell,
+		Location: " on " + strings.Join(c.dialer.seeds, ","), Advise: remedy, Quote: quoteCell, Warn: c.warn,
 	}}
+}
+
+// serialWarnings returns a function with which the parallel steps of a service can warn.
+func (e *env) serialWarnings() func(text string) {
+	var mu sync.Mutex
+	return func(text string) {
+		mu.Lock()
+		defer mu.Unlock()
+		e.warn("%s", text)
+	}
 }
 
 // remedy names the command or flag that solves a problem.

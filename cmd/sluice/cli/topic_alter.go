@@ -151,6 +151,8 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 		case change.Value == nil || change.Op == kadm.DeleteConfig:
 		case change.Name == config.AckedGroupsKey && change.Op != kadm.SubtractConfig:
 			e.warnOfListedGroups(c, *change.Value)
+		case change.Name == config.LeaderRacksKey && change.Op != kadm.SubtractConfig:
+			e.warnOfUnknownRacks(c, *change.Value)
 		default:
 			e.warnOfNoEffect(r, change.Name, *change.Value)
 		}

@@ -92,6 +92,7 @@ func (e *env) topicCreate(o topicCreate, names []string) (err error) {
 		if len(made) > 0 {
 			e.warnOfFilter(spec.Config[config.ViewSource], spec.Config[config.ViewFilter])
 			e.warnOfListedGroups(c, spec.Config[config.AckedGroupsKey])
+			e.warnOfUnknownRacks(c, spec.Config[config.LeaderRacksKey])
 			for _, key := range slices.Sorted(maps.Keys(spec.Config)) {
 				e.warnOfNoEffect(settings.Topic(made[0].Name), key, spec.Config[key])
 			}

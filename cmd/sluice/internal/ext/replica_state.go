@@ -21,6 +21,8 @@ func ReplicaStateOf(img *meta.Image, t *meta.Topic, n int32, settings *config.Re
 		}
 		caughtUp, state.Intact = verdict.CaughtUp, !kafkaproto.IsCorrupt(p.Log().Offline())
 		state.SoleVoter = leads && p.VoterCount() == 1
+	} else if slices.Contains(t.Partitions[n].Nodes(), self) {
+		state.FileLimit = e.AtMaxLogs()
 	}
 	for _, r := range t.Partitions[n].Replicas {
 		if r.Lost {

@@ -110,6 +110,8 @@ type ReplicaState struct {
 	Rebuilding []int32 `json:"rebuilding,omitempty"`
 	// SoleVoter is true if the leader is the only voter, as after an unclean recovery. Only the leader sets it.
 	SoleVoter bool `json:"sole_voter,omitempty"`
+	// FileLimit is true if the responding broker cannot create its replica, because of its open file limit.
+	FileLimit bool `json:"file_limit,omitempty"`
 }
 
 // Stuck is a share partition that makes no progress.

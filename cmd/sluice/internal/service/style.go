@@ -20,6 +20,8 @@ const (
 
 // Style adapts error messages to a front end. The zero value gives messages that name no command or flag.
 type Style struct {
+	// Warn, if set, shows a warning about a change that has succeeded.
+	Warn func(text string)
 	// Location follows "does not exist", as in " on localhost:9092".
 	Location string
 	// Advise returns the remedy for a problem with the named resource.

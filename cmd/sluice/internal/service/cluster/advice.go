@@ -42,6 +42,9 @@ func (v *View) brokerAdvice() []string {
 		switch {
 		case b.State == Up && b.diskFull():
 			out = append(out, fmt.Sprintf(host.FreeSpace+"; writes resume automatically", fmt.Sprint("broker ", b.ID)))
+		case b.State == Up && len(v.Where(b.lacksFiles)) > 0:
+			out = append(out, fmt.Sprintf("raise the open file limit (ulimit -n) of broker %d and restart it, or delete topics: "+
+				"its replicas may use half of that limit", b.ID))
 		case b.State == Up && len(v.Where(b.failed)) > 0:
 			out = append(out, fmt.Sprintf("fix the error that /readyz?verbose shows on broker %d, and restart the broker "+
 				"if its replicas stay offline", b.ID))

@@ -46,6 +46,7 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *service.Client, v *Vie
 	all := make(reported)
 	var older []int32
 	for i, id := range up {
+		v.nameFullRacks(lists[i].Problems)
 		if all[id] = lists[i].Problems; errors.Is(errs[i], ext.ErrAbsent) {
 			older = append(older, id)
 		} else if errs[i] != nil {

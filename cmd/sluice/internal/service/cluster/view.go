@@ -86,6 +86,9 @@ func (b *Broker) corrupt(p *Partition) bool {
 // failed reports whether the broker's replica is offline for a reason that an operator can remove.
 func (b *Broker) failed(p *Partition) bool { return b.offline[p.Name] && b.replicas[p.Name].Intact }
 
+// lacksFiles reports whether the broker's replica is offline because of the open file limit.
+func (b *Broker) lacksFiles(p *Partition) bool { return b.failed(p) && b.replicas[p.Name].FileLimit }
+
 // missesLeader reports whether the broker tells its clients that a partition has no leader, although it has one.
 func (b *Broker) missesLeader(p *Partition) bool {
 	return b.State == Up && b.leaderless[p.Name] && !p.Leaderless()

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
 )
@@ -93,7 +94,15 @@ func (d *Drain) Obstacles() []string {
 	if len(d.reasons) == 0 {
 		return d.Held
 	}
-	return d.reasons
+
+	var topics []string // They can be internal, and then "topic list" omits them.
+	for _, p := range d.Staying {
+		topics = append(topics, p.Topic)
+	}
+	if len(topics) == 0 {
+		return d.reasons
+	}
+	return append(slices.Clip(d.reasons), "this affects "+wording.SomeOf(slices.Compact(topics)))
 }
 
 // ConfirmEmpty checks brokers on which no replica remains, if the cluster does not count replicas. Metadata omits the

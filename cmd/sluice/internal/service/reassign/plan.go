@@ -91,9 +91,33 @@ func planOf(next placement.Plan, sizes Sizes) Plan {
 			text = fmt.Sprintf("waiting for broker %d, which is down and hosts %s; if it has failed permanently, "+
 				"run \"sluice cluster drain %d\" to re-replicate its partitions", h.Broker, wording.Count(int64(h.Partitions), "replica"), h.Broker)
 		}
+		if h.Why == placement.WhyNoBroker {
+			text += `, or lower the replication factor with "sluice topic set-replicas"`
+		}
 		p.Held = append(p.Held, text)
 	}
 	return p
+}
+
+// Objections returns the reasons for which the controller would reject moves because of sluice.leader.racks.
+func Objections(v *cluster.View, moves []Move) (reasons []string) {
+	targets := make(map[cluster.Name][]kafkaproto.NodeID)
+	for _, m := range moves {
+		targets[m.Name()] = convert[kafkaproto.NodeID](m.To)
+	}
+
+	c := placementOf(v, nil, nil)
+	check := placement.NewRackCheck(c.Brokers)
+	for _, p := range c.Partitions {
+		to := targets[cluster.Name{Topic: p.Topic, Number: p.ID.Partition}]
+		if len(to) == 0 {
+			continue
+		}
+		if why := check.Objection(p, to, v.Balances); why != "" {
+			reasons = append(reasons, why)
+		}
+	}
+	return reasons
 }
 
 // Resize returns the moves that give each partition of a topic n replicas. It moves no other replica.
@@ -124,13 +148,7 @@ func Resize(v *cluster.View, sizes Sizes, topic string, n int) ([]Move, error) {
 }
 
 func placementOf(v *cluster.View, sizes Sizes, draining []int32) placement.Cluster {
-	var out placement.Cluster
-	for _, b := range v.Brokers {
-		out.Brokers = append(out.Brokers, placement.Broker{
-			ID: kafkaproto.NodeID(b.ID), Rack: b.Rack, Fenced: b.State != cluster.Up,
-			Draining: b.Draining || slices.Contains(draining, b.ID), Cordoned: b.Cordoned, Disk: b.Disk(),
-		})
-	}
+	out := placement.Cluster{Brokers: v.Candidates(draining...)}
 	for i := range v.Partitions {
 		p := &v.Partitions[i]
 		leader := p.Leader
@@ -151,7 +169,7 @@ func placementOf(v *cluster.View, sizes Sizes, draining []int32) placement.Clust
 
 // loads returns the brokers with the replicas, bytes and preferred leaderships of each.
 func loads(v *cluster.View, sizes Sizes) []placement.Broker {
-	out := placementOf(v, sizes, nil).Brokers
+	out := v.Candidates()
 	for i := range out {
 		b := &out[i]
 		for _, p := range v.Partitions {

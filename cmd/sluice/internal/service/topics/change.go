@@ -47,31 +47,45 @@ const (
 )
 
 // await waits until every reachable broker reports a change, so that the user's next request sees it. The change is
-// already committed, so a timeout is not an error.
-func await(ctx context.Context, c *service.Client, names []string, visible func(kmsg.MetadataResponseTopic) bool) {
+// already committed, so a timeout is not an error. It returns each broker's last response, which may be empty.
+func await(
+	ctx context.Context, c *service.Client, names []string, visible func(kmsg.MetadataResponseTopic) bool,
+) []kmsg.MetadataResponse {
 	if len(names) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, roundtrip.Extend(ctx, propagationTimeout))
 	defer cancel()
 
 	brokers := c.DiscoveredBrokers()
-	task.Parallel(ctx, len(brokers), func(i int) {
-		for !reports(ctx, brokers[i], names, visible) && ctx.Err() == nil {
-			time.Sleep(propagationInterval)
-		}
-	})
+	last := make([]kmsg.MetadataResponse, len(brokers))
+	task.Parallel(ctx, len(brokers), func(i int) { last[i] = awaitAt(ctx, brokers[i], names, visible) })
+	return last
 }
 
-func reports(ctx context.Context, broker *kgo.Broker, names []string, visible func(kmsg.MetadataResponseTopic) bool) bool {
+func awaitAt(
+	ctx context.Context, broker *kgo.Broker, names []string, visible func(kmsg.MetadataResponseTopic) bool,
+) (last kmsg.MetadataResponse) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := req.RequestWith(ctx, broker)
-	return err != nil || !slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
-		return t.ErrorCode != kerr.TopicAuthorizationFailed.Code && !visible(t)
-	})
+
+	for {
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return last
+		}
+
+		last = *resp
+		lags := slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
+			return t.ErrorCode != kerr.TopicAuthorizationFailed.Code && !visible(t)
+		})
+		if !lags || ctx.Err() != nil {
+			return last
+		}
+		time.Sleep(propagationInterval)
+	}
 }
 
 func hasLeaders(t kmsg.MetadataResponseTopic) bool {

@@ -80,7 +80,7 @@ func CreateAll(ctx context.Context, c *service.Client, spec Spec, names []string
 			usable = append(usable, name)
 		}
 	}
-	await(ctx, c, usable, func(t kmsg.MetadataResponseTopic) bool {
+	awaitLeaders(ctx, c, usable, func(t kmsg.MetadataResponseTopic) bool {
 		// Without DescribeConfigs, only the metadata has the size of the topic.
 		i := slices.IndexFunc(all, func(made Created) bool { return t.Topic != nil && made.Name == *t.Topic })
 		if i >= 0 && all[i].Partitions < 0 && len(t.Partitions) > 0 {
@@ -104,7 +104,7 @@ func CreateBatch(ctx context.Context, c *service.Client, specs []Spec) (created,
 		}
 	}
 
-	await(ctx, c, created, hasLeaders)
+	awaitLeaders(ctx, c, created, hasLeaders)
 	return created, unsure
 }
 
@@ -162,7 +162,7 @@ func SetPartitions(ctx context.Context, c *service.Client, name string, total in
 		return cmp.Or(err, service.Explain("add partitions to "+name, got[name].Err, got[name].ErrMessage))
 	})
 	if err == nil && !dryRun {
-		await(ctx, c, []string{name}, func(t kmsg.MetadataResponseTopic) bool { return len(t.Partitions) >= total && hasLeaders(t) })
+		awaitLeaders(ctx, c, []string{name}, func(t kmsg.MetadataResponseTopic) bool { return len(t.Partitions) >= total && hasLeaders(t) })
 	}
 	return err
 }
