@@ -54,7 +54,7 @@
 //
 // Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock, credit.mu,
 // distances.mu, the windows' locks and replicated.leadMu may be taken under replicated.mu. Only a group's lock is held
-// during disk I/O, and no lock during a callback.
+// during disk I/O, and no lock during a callback. replicated.votersMu comes directly after replicated.mu.
 //
 // Goroutines: with a transport, the workers and the ticker. Tasks such as receiving a snapshot have one each. Close waits
 // for all of them. Everything else runs on the callers' goroutines and on the store's committer.

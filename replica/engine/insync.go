@@ -143,14 +143,15 @@ func (r *replicated) enough(code *kerr.Error) error {
 	return nil
 }
 
-// enoughToAppend confirms a shortage under the lock, because a change of voters publishes the quorum before the ISR.
+// enoughToAppend confirms a shortage under votersMu, because a change of voters publishes the quorum before the ISR.
+// It must not take mu, whose holder may be waiting for the disk.
 func (r *replicated) enoughToAppend() error {
 	if r.enough(kerr.NotEnoughReplicas) == nil {
 		return nil
 	}
 
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.votersMu.Lock()
+	defer r.votersMu.Unlock()
 	return r.enough(kerr.NotEnoughReplicas)
 }
 

@@ -139,3 +139,23 @@ func TestNoMajority(t *testing.T) {
 		wantTold(t, "alone of three", fate, kerr.NotEnoughReplicasAfterAppend)
 	})
 }
+
+// A write to a disk that hangs keeps the group's lock.
+func TestRejectionDoesNotWaitForTheGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFabric(t, 3)
+		defer f.close()
+		f.open(Spec{Replicas: on(1, 2, 3), MinInSync: 3})
+		p := f.leader()
+		f.same(1, 2, 3)
+		f.brokers[0].engine.BrokerDown(3)
+		synctest.Wait()
+
+		r := p.rep.Load()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if _, err := p.Append(oneRecord("x"), AppendOptions{All: true}); !errors.Is(err, kerr.NotEnoughReplicas) {
+			t.Errorf("got %v, want NOT_ENOUGH_REPLICAS", err)
+		}
+	})
+}

@@ -57,6 +57,8 @@ type replicated struct {
 	managed bool
 	seen    followers // of a leader
 
+	votersMu sync.Mutex // held while the quorum and the ISR may disagree
+
 	reassignment atomic.Pointer[reassignment] // nil in a managed group
 	resigned     atomic.Bool                  // lead was changed while the group was blocked
 	ranked       atomic.Bool                  // Spec.Ranked
@@ -382,6 +384,26 @@ func (r *replicated) publish(out *group.Output, after *after) {
 		r.p.truncated(out.Truncated, out.Dropped, after)
 	}
 	r.debt.settle(&r.e.credit, out.HighWatermark, !out.Role.Leading)
+	if out.Conf != nil || out.RoleChanged {
+		r.publishRoles(out, after)
+	}
+	r.answer(out, after)
+	moved := r.countSpread(out)
+	r.settleHandovers(after)
+	if out.Committed {
+		r.unsettled = unsettled{}
+		r.p.committed(out.HighWatermark, after)
+	}
+	if moved || out.RoleChanged || out.Committed && r.p.spread.Load() != everything {
+		r.p.takeFew(after)
+	}
+}
+
+// publishRoles publishes new voters or a new leader together with the ISR. It does no I/O.
+func (r *replicated) publishRoles(out *group.Output, after *after) {
+	r.votersMu.Lock()
+	defer r.votersMu.Unlock()
+
 	if out.Conf != nil {
 		r.reported = false
 		r.setMembers()
@@ -413,16 +435,6 @@ func (r *replicated) publish(out *group.Output, after *after) {
 		if !lead.Leading && lead.Leader != noNode {
 			r.e.endTurn(r)
 		}
-	}
-	r.answer(out, after)
-	moved := r.countSpread(out)
-	r.settleHandovers(after)
-	if out.Committed {
-		r.unsettled = unsettled{}
-		r.p.committed(out.HighWatermark, after)
-	}
-	if moved || out.RoleChanged || out.Committed && r.p.spread.Load() != everything {
-		r.p.takeFew(after)
 	}
 }
 
