@@ -21,6 +21,7 @@ type budget struct {
 	mu struct {
 		sync.Mutex
 		used      int64
+		parked    int64 // the part of used that ParkFrame has granted
 		ledger    memory.Ledger
 		overdrawn *lease
 		line      []*claim
@@ -31,6 +32,7 @@ type budget struct {
 type lease struct {
 	account *memory.Account // of the frame's connection
 	held    int64
+	parked  bool
 	ended   bool
 }
 
@@ -125,6 +127,9 @@ func (b *budget) end(l *lease) {
 	b.mu.Lock()
 	if !l.ended {
 		l.ended = true
+		if l.parked {
+			b.mu.parked -= l.held
+		}
 		b.addLocked(l, -l.held)
 		if b.mu.overdrawn == l {
 			b.mu.overdrawn = nil
@@ -160,12 +165,32 @@ func (b *budget) displaces(l *lease, stalled bool) bool {
 }
 
 // BudgetExhausted reports whether a frame of any connection is waiting for Options.InflightBytes. A handler that keeps
-// its frame while it waits should then give up.
+// its frame while it waits should then give up, unless the frame is parked.
 func (c *Conn) BudgetExhausted() bool {
 	b := &c.srv.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.mu.line) > 0
+}
+
+// ParkFrame reports whether a handler may keep the request's frame through a long wait. Such frames share a quarter of
+// Options.InflightBytes, until Recycle or the response. Any goroutine may call it, and more than once.
+func (r *Request) ParkFrame() bool { return r.Conn.srv.budget.park(&r.lease) }
+
+// park rejects the frame that overdraws, because half-read frames may need that right to finish.
+func (b *budget) park(l *lease) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if l.parked || l.ended {
+		return true
+	}
+	if b.mu.overdrawn == l || b.mu.parked+l.held > b.limit/4 {
+		return false
+	}
+
+	l.parked = true
+	b.mu.parked += l.held
+	return true
 }
 
 // inUse is the number of bytes held now.

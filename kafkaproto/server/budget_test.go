@@ -175,3 +175,30 @@ func TestSlowSenderGivesWayOnlyToAnotherUserWhoGains(t *testing.T) {
 		}
 	}
 }
+
+func TestParkedFramesShareAQuarter(t *testing.T) {
+	b := &budget{limit: 100}
+	account := b.open(memory.Owner{})
+	frame := func(size int64) *lease {
+		l := &lease{account: account}
+		b.grow(l, size, false, nil, 0, nil)
+		return l
+	}
+
+	first, second := frame(20), frame(20)
+	for range 2 {
+		if !b.park(first) || b.park(second) {
+			t.Fatal("exactly one frame of 20 must fit in 25")
+		}
+	}
+
+	frame(35)
+	if overdrawing := frame(1); b.park(overdrawing) {
+		t.Error("a parked frame keeps the right to overdraw")
+	}
+
+	b.end(first)
+	if !b.park(second) {
+		t.Error("a frame that has ended keeps its place")
+	}
+}

@@ -94,7 +94,7 @@ func (r *Request) checkFilter(text string, topics func() []string) error {
 		}
 		return err
 	}
-	if err = check(); err != nil && new(schemaRefresh).await(r.broker) == nil { // Another broker may have registered a version.
+	if err = check(); err != nil && new(schemaRefresh).await(r) == nil { // Another broker may have registered a version.
 		err = check()
 	}
 	return err

@@ -36,7 +36,7 @@ func (op *produceOp) admit(t *Topic, n int32, records []byte, check batch.Check)
 		if !unregistered {
 			return admitted, perRecord, err
 		}
-		if failure := op.refresh.await(op.b); failure != nil {
+		if failure := op.refresh.await(op.r); failure != nil {
 			postponed.add(id, records, op.b.nowMs())
 			return batch.Admitted{}, nil, kafkaproto.Faultf(kerr.NotEnoughReplicas,
 				"a record names a schema that this broker does not know, and the metadata cannot be refreshed: %v", failure)
@@ -96,11 +96,15 @@ type schemaRefresh struct {
 	err  error
 }
 
-func (r *schemaRefresh) await(b *Broker) error {
+func (r *schemaRefresh) await(req *Request) error {
+	b := req.broker
 	r.once.Do(func() {
 		b.Engine.Push() // the request's earlier batches need not wait
-		result := make(chan error, 2)
+		result := make(chan error, 3)
 		defer b.Clock.AfterFunc(schemaRefreshWait, func() { result <- kerr.RequestTimedOut }).Stop()
+		stop := req.whenFrameIsNeeded(func() { result <- memory.ErrFull })
+		defer stop()
+
 		b.Schemas.Refresh(func(err error) { result <- err })
 		r.err = b.receive(result)
 		r.done.Store(true)

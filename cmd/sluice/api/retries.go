@@ -2,6 +2,7 @@ package api
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -14,21 +15,19 @@ const (
 	lastRetryPause  = 50 * time.Millisecond
 )
 
-// contendedWait is how long a handler keeps its frame for retries while other frames wait for that memory. It covers the
-// delays of ordinary operation, which take a few round trips.
-const contendedWait = time.Second
+// ordinaryWait is how long any request may keep its frame while it waits, plus a few round trips. It covers a healthy
+// coordinator's commit, so that a broker that is merely busy slows its clients instead of rejecting them.
+const ordinaryWait = 100 * time.Millisecond
 
 // retries paces the attempts of a request that waits out a delay. A client that got the error instead might pause for seconds.
 type retries struct {
 	clock clock.Clock
-	began time.Time
 	until time.Time
 	pause time.Duration // before the next attempt; the first retry has none
 }
 
 func (b *Broker) retriesFor(d time.Duration) *retries {
-	now := b.Clock.Now()
-	return &retries{clock: b.Clock, began: now, until: now.Add(d)}
+	return &retries{clock: b.Clock, until: b.Clock.Now().Add(d)}
 }
 
 // schedule calls again after a pause. It returns false instead if the time is over, or if the connection is stopping.
@@ -43,14 +42,42 @@ func (t *retries) schedule(r *Request, again func()) bool {
 	return true
 }
 
-// wait is schedule for a handler on the connection's reader. It returns true after the pause.
+// wait is schedule for a handler on the connection's reader. It returns true after the pause, and false at once if
+// waiting requests have used up their memory.
 func (t *retries) wait(r *Request) bool {
-	if t.clock.Now().Sub(t.began) >= contendedWait && r.Conn.BudgetExhausted() {
+	if t.pause > 0 && !r.ParkFrame() {
 		return false
 	}
 
 	paused := make(chan struct{})
 	return t.schedule(r, func() { close(paused) }) && r.block(paused)
+}
+
+// whenFrameIsNeeded calls giveUp if a wait outlasts ordinaryWait, the request's frame cannot be parked, and other frames
+// wait for memory. The caller calls stop after its wait; giveUp may still run then.
+func (r *Request) whenFrameIsNeeded(giveUp func()) (stop func()) {
+	b := r.broker
+	if b.Scheduler != nil || r.Request == nil { // A simulation has no budget, and a mirror's change no frame.
+		return func() {}
+	}
+
+	var stopped atomic.Bool
+	var check func()
+	check = func() {
+		switch {
+		case stopped.Load() || r.ParkFrame():
+		case r.Conn.BudgetExhausted():
+			giveUp()
+		default:
+			b.Clock.AfterFunc(lastRetryPause, check)
+		}
+	}
+
+	first := b.Clock.AfterFunc(b.atDistance(ordinaryWait), check)
+	return func() {
+		stopped.Store(true)
+		first.Stop()
+	}
 }
 
 // outcome is the result of a call that a handler waits for. The first result counts.
@@ -69,10 +96,14 @@ func (o *outcome) set(err error) {
 	})
 }
 
-// awaitOutcome blocks the connection's reader. It returns late if the deadline passes or the connection stops first.
+// awaitOutcome blocks the connection's reader. It returns late if the deadline passes, the connection stops or the
+// request must give up its frame first.
 func (r *Request) awaitOutcome(o *outcome, until time.Time, late error) error {
 	c := r.broker.Clock
 	defer c.AfterFunc(until.Sub(c.Now()), func() { o.set(late) }).Stop()
+	stop := r.whenFrameIsNeeded(func() { o.set(late) })
+	defer stop()
+
 	if !r.block(o.done) {
 		return late
 	}
