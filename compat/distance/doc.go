@@ -6,5 +6,7 @@
 //
 // TestHistory runs the clients and the checker of package history through faults, in each of bubble.Layouts.
 //
+// TestPipelinesKeepTheirOrder compares random pipelines of requests with the same requests sent one at a time.
+//
 // Goroutines: each test waits for its own.
 package distance

@@ -178,6 +178,9 @@ func (s *Service) partitions() int32 {
 // COORDINATOR_NOT_AVAILABLE.
 func (s *Service) Ready(done func(error)) { s.home.Ready(done) }
 
+// IsReady reports whether OffsetsTopic exists. Until then, requests may reach their group in any order.
+func (s *Service) IsReady() bool { return s.partitions() > 0 }
+
 // ask submits an input for a group that has to be there already. Without OffsetsTopic there are no
 // groups, and an empty machine knows the answer.
 func (s *Service) ask(group string, in input, done func(any, error)) {

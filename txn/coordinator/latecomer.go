@@ -36,6 +36,7 @@ func (m *Machine) serveInTurn(to coord.Ticket, in input, id string, until int64)
 	m.timers.Set(&l.late, until)
 
 	// A version 1 EndTxn does not name its transaction. A repeated one must run before the next transaction begins.
+	// It passes only requests of other connections: the broker holds it back while one of its own is waiting here.
 	if _, ends := in.(*endInput); ends {
 		t.queue = slices.Insert(t.queue, 0, l)
 	} else {

@@ -113,10 +113,6 @@ func (b *Broker) Serve(sr *server.Request) {
 		b.refuseWithRemedy(r, why, versionRemedy(row, h.version))
 		return
 	}
-	if !r.Info().order.await(r) {
-		r.Close("")
-		return
-	}
 	r.Body = row.request(h.version)
 	r.flexible = r.Body.IsFlexible()
 	if err := r.decode(h.body); err != nil {
@@ -130,8 +126,10 @@ func (b *Broker) Serve(sr *server.Request) {
 		r.Info().coordinated.Store(clock.Millis(b.Clock.Now()))
 	}
 	r.Info().activity.record(r)
+	if !r.Info().order.admit(r) {
+		return
+	}
 	b.catchUp.await(r)
-	r.Info().order.begin(r)
 	if b.hasQuotas() {
 		b.handleMetered(r)
 	} else {

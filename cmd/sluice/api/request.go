@@ -29,11 +29,12 @@ type Request struct {
 	hooks    *responseHooks // nil without hooks; a pointer keeps Request comparable
 	metering *metering      // nil without quotas
 	owner    *audit.Actor   // set, without a connection, for a change that a mirror makes
-	answered chan struct{}  // closed with the response, if later requests wait for it
 	flexible bool
 	tagged   bool // the body has tagged fields, which point into the frame
 	size     int
 	recorded atomic.Pointer[sync.Map] // the resources whose rejection is already in the list of decisions
+
+	footprint footprint // set once the connection's order has admitted the request
 }
 
 // ClientInfo is what the broker keeps of a connection; it is the server.Conn's user value.
@@ -156,8 +157,8 @@ func (r *Request) Close(reason string) {
 // finish counts a request that ends with a response of some size, and lets the connection's later requests go on.
 func (r *Request) finish(size int) {
 	r.broker.Stats.answered(r, size)
-	if r.answered != nil {
-		close(r.answered)
+	if r.footprint.counted {
+		r.Info().order.end(r.footprint)
 	}
 }
 

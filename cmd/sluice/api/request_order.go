@@ -1,39 +1,79 @@
 package api
 
 import (
+	"slices"
+	"sync"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	records "github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/phases"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
-// ordering says what may be served on a connection while one of its requests has no response.
+// ordering is a class of requests. It decides which requests of a connection may overlap; see footprint.follows.
 type ordering int8
 
 const (
-	// pipelined lets everything follow. The request only reads, or the reader hands it to its log or coordinator.
+	// pipelined follows only administrative changes.
 	pipelined ordering = iota
-	// sameKeyOnly lets requests of the same API follow. The controller executes them in order, and commits them together.
+	// writesPartitions is handed to its partitions in order, and is visible once it has committed.
+	writesPartitions
+	// writesInTransaction is such a write that also depends on its transaction.
+	writesInTransaction
+	// readsPartitions shows the results of writes and transactions.
+	readsPartitions
+	// ofGroup is handed to the group coordinator in order.
+	ofGroup
+	// ofTransaction may wait in its coordinator, take several steps or be repeated by the broker.
+	ofTransaction
+	// sameKeyOnly overlaps only with its own API. The controller executes those in order, and commits them together.
 	sameKeyOnly
-	// exclusive lets nothing follow. The request takes effect on another goroutine, or in several steps.
+	// exclusive overlaps with nothing, as every request does in Kafka.
 	exclusive
 )
 
 func orderingOf(body kmsg.Request) ordering {
-	changes := false
+	changes := true
 	switch req := body.(type) {
+	case *kmsg.ProduceRequest:
+		if req.TransactionID != nil {
+			return writesInTransaction
+		}
+		return writesPartitions
+	case *kmsg.ShareAcknowledgeRequest:
+		return writesPartitions
+	case *kmsg.ListOffsetsRequest, *kmsg.OffsetForLeaderEpochRequest, *kmsg.DescribeProducersRequest, *records.Request,
+		*kmsg.DescribeTransactionsRequest, *kmsg.ListTransactionsRequest, *kmsg.DescribeShareGroupOffsetsRequest,
+		*kmsg.DescribeLogDirsRequest:
+		return readsPartitions
+	case *kmsg.OffsetCommitRequest, *kmsg.OffsetFetchRequest, *kmsg.OffsetDeleteRequest, *kmsg.JoinGroupRequest,
+		*kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest, *kmsg.LeaveGroupRequest, *kmsg.DescribeGroupsRequest,
+		*kmsg.ListGroupsRequest, *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupDescribeRequest,
+		*kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupDescribeRequest, *kmsg.StreamsGroupHeartbeatRequest,
+		*kmsg.StreamsGroupDescribeRequest:
+		return ofGroup
+	case *kmsg.InitProducerIDRequest:
+		if req.TransactionalID == nil {
+			return pipelined
+		}
+		return ofTransaction
+	case *phases.InitProducerIDRequest:
+		return orderingOf(&req.Known)
+	case *kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest:
+		return ofTransaction
 	case *kmsg.CreateTopicsRequest, *kmsg.DeleteTopicsRequest, *kmsg.CreatePartitionsRequest, *kmsg.CreateACLsRequest,
 		*kmsg.DeleteACLsRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest, *kmsg.AlterClientQuotasRequest,
 		*kmsg.AlterUserSCRAMCredentialsRequest, *kmsg.CreateDelegationTokenRequest, *kmsg.AlterPartitionAssignmentsRequest,
 		*kmsg.UpdateFeaturesRequest, *kmsg.UnregisterBrokerRequest, *kmsg.UnregisterControllerRequest:
 		return sameKeyOnly
-	case *kmsg.DeleteRecordsRequest, *kmsg.WriteTxnMarkersRequest, *kmsg.ElectLeadersRequest, *kmsg.AddRaftVoterRequest,
-		*kmsg.RemoveRaftVoterRequest, *kmsg.RenewDelegationTokenRequest, *kmsg.ExpireDelegationTokenRequest,
-		*kmsg.DeleteGroupsRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
-		changes = true
-	case *kmsg.TxnOffsetCommitRequest: // The broker may repeat it, and must not overwrite a later commit.
-		changes = true
+	case *kmsg.FetchRequest, *kmsg.ShareFetchRequest, *kmsg.ApiVersionsRequest, *kmsg.SASLAuthenticateRequest,
+		*kmsg.DescribeClusterRequest, *kmsg.DescribeQuorumRequest, *kmsg.ListConfigResourcesRequest,
+		*kmsg.DescribeDelegationTokenRequest:
+		return pipelined
 	case *mirrors.Request:
 		changes = req.Action != mirrors.Describe && req.Action != mirrors.Check && req.Action != mirrors.Preview
 	case *restore.Request:
@@ -41,46 +81,178 @@ func orderingOf(body kmsg.Request) ordering {
 	case *remotestorage.Request:
 		changes = req.Action == remotestorage.Claim || req.Action == remotestorage.Prune || req.Action == remotestorage.PruneTopic
 	}
-	if changes {
+
+	if changes && !readsMetadata(kmsg.Key(body.Key())) {
 		return exclusive
 	}
 	return pipelined
 }
 
-// requestOrder keeps a connection's requests from overtaking an administrative change. Only the reader uses it.
-type requestOrder struct {
-	unanswered []chan struct{} // each is closed with the response to a change
-	key        int16           // of those changes
-	ordering   ordering
+// soleTransaction returns the transactional id of a request that affects nothing else, or "".
+func soleTransaction(body kmsg.Request) string {
+	switch req := body.(type) {
+	case *kmsg.InitProducerIDRequest:
+		if req.TransactionalID != nil {
+			return *req.TransactionalID
+		}
+	case *phases.InitProducerIDRequest:
+		return soleTransaction(&req.Known)
+	case *kmsg.AddPartitionsToTxnRequest:
+		return req.TransactionalID // Empty in the versions that name several.
+	case *kmsg.AddOffsetsToTxnRequest:
+		return req.TransactionalID
+	case *kmsg.EndTxnRequest:
+		return req.TransactionalID
+	}
+	return ""
 }
 
-// await waits for the changes that a request must follow. It returns false if the connection stops first.
-func (o *requestOrder) await(r *Request) bool {
-	for len(o.unanswered) > 0 {
-		select {
-		case <-o.unanswered[0]:
-		default:
-			if o.ordering == sameKeyOnly && o.key == r.Key {
-				return true
-			}
-			if !r.Await(o.unanswered[0]) {
-				return false
+// mayBePassed reports whether later requests never wait for this one, because it may wait for other clients or for object
+// storage. It has made its changes by then.
+func mayBePassed(body kmsg.Request) bool {
+	switch req := body.(type) {
+	case *kmsg.FetchRequest, *kmsg.ShareFetchRequest, *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *records.Request:
+		return true
+	case *kmsg.SASLAuthenticateRequest: // It runs on the reader, and may end without Request.finish.
+		return true
+	case *kmsg.ListOffsetsRequest:
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				if p.Timestamp != listLatest && p.Timestamp != listEarliest {
+					return true
+				}
 			}
 		}
-		o.unanswered = o.unanswered[1:]
 	}
+	return false
+}
+
+// footprint is what a request's place in the order depends on.
+type footprint struct {
+	ordering    ordering
+	counted     bool // later requests may have to wait for it
+	key         int16
+	transaction string // see soleTransaction
+}
+
+func footprintOf(r *Request) footprint {
+	f := footprint{ordering: orderingOf(r.Body), counted: !mayBePassed(r.Body), key: r.Key, transaction: soleTransaction(r.Body)}
+	if f.ordering == ofGroup && !r.broker.Groups.IsReady() {
+		f.ordering = exclusive // It may have to create the offsets topic before it reaches the coordinator.
+		f.counted = true
+	}
+	return f
+}
+
+// follows reports whether a request must wait for the response to an earlier one.
+func (f footprint) follows(earlier footprint) bool {
+	switch earlier.ordering {
+	case exclusive:
+		return true
+	case sameKeyOnly:
+		return f.key != earlier.key
+	}
+
+	switch f.ordering {
+	case exclusive, sameKeyOnly:
+		return true
+	case writesPartitions:
+		return earlier.ordering == readsPartitions
+	case writesInTransaction:
+		return earlier.ordering == readsPartitions || earlier.ordering == ofTransaction
+	case readsPartitions:
+		return earlier.ordering == writesPartitions || earlier.ordering == writesInTransaction || earlier.ordering == ofTransaction
+	case ofGroup:
+		return earlier.ordering == ofTransaction
+	case ofTransaction: // A transactional batch is in its log before the reader goes on.
+		related := f.transaction == earlier.transaction || f.transaction == "" || earlier.transaction == ""
+		return (earlier.ordering == ofTransaction && related) || earlier.ordering == readsPartitions
+	default:
+		return false
+	}
+}
+
+// requestOrder makes a connection's requests take effect in the order sent. Responses leave in that order anyway, so a wait
+// delays a response only by the request's own work.
+type requestOrder struct {
+	mu         sync.Mutex
+	unanswered []footprintCount
+	next       footprint // of the request that the reader holds back
+	turn       *outcome  // is set when next may go on; nil unless the reader waits
+}
+
+// footprintCount lets a deep pipeline of equal requests cost one comparison.
+type footprintCount struct {
+	footprint
+	n int
+}
+
+// admit blocks the reader until a decoded request may take effect. If it returns false, it has closed the connection.
+func (o *requestOrder) admit(r *Request) bool {
+	if r.broker.Scheduler != nil { // A simulation has one goroutine, which must not wait.
+		return true
+	}
+
+	f := footprintOf(r)
+	for turn := o.begin(f); turn != nil; turn = o.begin(f) {
+		stop := r.whenFrameIsNeeded(func() { turn.set(memory.ErrFull) })
+		open := r.Await(turn.done)
+		stop()
+
+		if !open {
+			r.Close("")
+			return false
+		}
+		if turn.err != nil { // After an error response, the next request could overtake this one.
+			r.broker.refuseWithRemedy(r, "the request is waiting for an earlier one, and other clients need its memory",
+				"raise queued.max.request.bytes")
+			return false
+		}
+	}
+
+	r.footprint = f
 	return true
 }
 
-// begin registers a decoded request before its handler runs.
-func (o *requestOrder) begin(r *Request) {
-	order := orderingOf(r.Body)
-	if order == pipelined || r.broker.Scheduler != nil { // A simulation has one goroutine, which must not wait.
+// begin counts a request as unanswered, or returns what it must wait for first.
+func (o *requestOrder) begin(f footprint) *outcome {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.holdsBack(f) {
+		o.next = f
+		o.turn = newOutcome()
+		return o.turn
+	}
+
+	if i := o.index(f); i >= 0 {
+		o.unanswered[i].n++
+	} else if f.counted {
+		o.unanswered = append(o.unanswered, footprintCount{footprint: f, n: 1})
+	}
+	return nil
+}
+
+// end is called with the response to a request that begin has counted.
+func (o *requestOrder) end(f footprint) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	i := o.index(f)
+	o.unanswered[i].n--
+	if o.unanswered[i].n > 0 {
 		return
 	}
 
-	r.answered = make(chan struct{})
-	o.unanswered = append(o.unanswered, r.answered)
-	o.key = r.Key
-	o.ordering = order
+	o.unanswered = slices.Delete(o.unanswered, i, i+1)
+	if o.turn != nil && !o.holdsBack(o.next) {
+		o.turn.set(nil)
+		o.turn = nil
+	}
+}
+
+func (o *requestOrder) holdsBack(f footprint) bool {
+	return slices.ContainsFunc(o.unanswered, func(c footprintCount) bool { return f.follows(c.footprint) })
+}
+
+func (o *requestOrder) index(f footprint) int {
+	return slices.IndexFunc(o.unanswered, func(c footprintCount) bool { return c.footprint == f })
 }

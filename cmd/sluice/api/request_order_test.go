@@ -2,6 +2,7 @@ package api
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,4 +85,41 @@ func TestNothingOvertakesAChangeOfObjectStorage(t *testing.T) {
 			t.Errorf("%s has ordering %d, want %d", action, got, want)
 		}
 	}
+}
+
+func TestNothingOvertakesTheCreationOfTheOffsetsTopic(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	r.create("t", 1)
+	commit := commitRequest("g", 5)
+	commit.Version = 8
+
+	got := r.dial().pipeline(commit, &kmsg.OffsetFetchRequest{Version: 3, Group: "g"})
+	if topics := got[1].(*kmsg.OffsetFetchResponse).Topics; len(topics) != 1 || topics[0].Partitions[0].Offset != 5 {
+		t.Errorf("after a commit of 5, OffsetFetch returns %+v", topics)
+	}
+}
+
+func TestRequestsThatWaitForOtherClientsHoldNothingBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, rigOptions{quiet: true})
+		topic := r.create("t", 2)
+		r.dial().member("g") // It does not join again.
+
+		c := r.dial()
+		c.send(joinRequest("g"))
+		c.send(&kmsg.FetchRequest{
+			Version: 4, ReplicaID: -1, MaxWaitMillis: 5000, MinBytes: 1, MaxBytes: 1000,
+			Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{Partition: 1}}}},
+		})
+		c.send(&kmsg.HeartbeatRequest{Group: "g"})
+		c.send(&kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 1000})
+		c.send(&kmsg.DeleteGroupsRequest{Groups: []string{"other"}})
+		c.send(produceInVersion(topic, 12))
+		synctest.Wait()
+
+		answered := r.broker.Stats.API(int16(kmsg.Fetch)).TotalNano.Load() > 0
+		if end := topic.Partitions[0].LogEnd(); end != 1 || answered {
+			t.Errorf("the log ends at %d, and the fetch has ended: %v", end, answered)
+		}
+	})
 }
