@@ -91,7 +91,7 @@ func TestOnlyALastingRelayIsLogged(t *testing.T) {
 	})
 }
 
-func TestReassignmentOffAFullDiskIsQuiet(t *testing.T) {
+func TestReassignmentOnAFullDiskIsQuiet(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := emptySite(t, 3, noBalancer)
 		s.Healthy()
@@ -100,7 +100,7 @@ func TestReassignmentOffAFullDiskIsQuiet(t *testing.T) {
 
 		bubble.SetDisk(s.Brokers[0], 1<<34, 1<<34-60<<20)
 		s.Problem("disk_full")
-		s.Sluice("partition move big/0 --to 2 --wait")
+		s.Sluice("partition move big/0 --to 1,2 --wait") // The log is trimmed only if a voter stays.
 		if s.logged("failed to trim the retained Raft log") {
 			t.Error("the reassignment warns of the Raft log")
 		}
