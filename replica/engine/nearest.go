@@ -29,7 +29,7 @@ func (p *Partition) nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (be
 	}
 	lead := r.lead.Load()
 	could := func(n kafkaproto.NodeID) bool {
-		return n != r.e.self && slices.Contains(near, n) && slices.Contains(lead.InSync, n) && !r.e.isDead(n)
+		return n != r.e.self && slices.Contains(near, n) && slices.Contains(lead.InSync, n) && !r.e.isDead(n) && r.hasRoom(n)
 	}
 	if !lead.Leading || !slices.ContainsFunc(lead.InSync, could) { // this is asked with each fetch
 		return noNode, false

@@ -60,6 +60,12 @@ func (m *Machine) Direct(now time.Time, node kafkaproto.NodeID) bool {
 	return p != nil && p.up && m.sound(now, p)
 }
 
+// Reconnecting reports whether the connection to a peer has broken, and it is not yet known whether the peer is alive.
+func (m *Machine) Reconnecting(node kafkaproto.NodeID) bool {
+	p := m.peers[node]
+	return p != nil && p != m.self && p.up && !p.connected && !p.relayed
+}
+
 // Relay returns the broker through which a peer is reachable while the direct link is not working.
 func (m *Machine) Relay(now time.Time, node kafkaproto.NodeID) (via kafkaproto.NodeID, ok bool) {
 	p := m.peers[node]

@@ -306,6 +306,13 @@ func (m *Member) Direct(n kafkaproto.NodeID) bool {
 	return m.mu.machine.Direct(m.o.Clock.Now(), n)
 }
 
+// Reconnecting reports whether the connection to a peer has broken, and it is not yet known whether the peer is alive.
+func (m *Member) Reconnecting(n kafkaproto.NodeID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.machine.Reconnecting(n)
+}
+
 // Leads reports whether a broker is alive and known to lead a partition.
 func (m *Member) Leads(n kafkaproto.NodeID) bool {
 	m.mu.Lock()

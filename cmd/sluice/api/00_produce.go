@@ -233,6 +233,7 @@ func (op *produceOp) refuse(
 	op.failed.Store(true)
 	op.b.Stats.produceFailed(t)
 	op.r.topicRejected(t, err)
+	op.paceRetry(t, rp.Partition, err)
 	op.mu.Lock()
 	defer op.mu.Unlock()
 	if op.answered {

@@ -40,6 +40,7 @@ func (b *Broker) fetch(r *Request) {
 	op := &fetchOp{b: b, r: r, fc: fc, iso: engine.Isolation(req.IsolationLevel)}
 	op.maxBytes = min(int(req.MaxBytes), cfg.FetchMaxBytes, maxFetchBytes)
 	op.minBytes = min(int(req.MinBytes), op.maxBytes) // more can never come
+	op.sentByRack = cfg.SelectByRack && req.Rack != "" && req.Rack == cfg.Rack
 	if req.Rack != "" && req.Rack != cfg.Rack {
 		op.crossRack = b.crossRackCounter(cfg.Rack, req.Rack)
 		if cfg.SelectByRack {
@@ -79,6 +80,7 @@ type fetchResult struct {
 	committed bool               // read_committed: the aborted list is sent
 	remote    bool               // the error is a failure of object storage
 	more      bool               // readable records follow in the next segment
+	referred  bool               // this broker has nothing more for the consumer, and the response is paced
 	preferred *kafkaproto.NodeID // whom to read from instead
 }
 
@@ -103,6 +105,7 @@ type fetchOp struct {
 	fc                 *fetchContext
 	minBytes, maxBytes int
 	overQuota          bool // the response has no records
+	sentByRack         bool // a leader may have sent the consumer to this broker
 	iso                engine.Isolation
 	near               []kafkaproto.NodeID // the brokers in the consumer's rack, where it is to be sent there
 	crossRack          *atomic.Int64       // counts the response, if the consumer is in another rack
@@ -111,6 +114,7 @@ type fetchOp struct {
 	done     bool
 	results  []fetchResult // of the evaluation that runs; its memory serves the next one
 	electing bool          // a partition is about to be led by another broker
+	judging  bool          // this evaluation checks that the followers are current
 	scanning scanning      // of views
 	loads    fetchLoads
 	checked  uint64      // the session's marks before the last check of all partitions
@@ -213,6 +217,7 @@ func (op *fetchOp) readAll(final bool) (enough bool) {
 	op.scanning.unfinished, op.scanning.pause, op.scanning.bytes = false, 0, 0
 	defer op.scanning.done()
 	left, total, unknown := op.maxBytes, 0, 0
+	op.judging = op.judgementDue(final)
 	maySkip := op.maySkip()
 	onlyMarked := maySkip && op.trustMarks(final)
 	var topics readableTopics
@@ -239,6 +244,8 @@ func (op *fetchOp) readAll(final bool) (enough bool) {
 		switch {
 		case res.unknown():
 			unknown++
+		case res.referred:
+			op.endWaitAfter(referralPause)
 		case res.remote:
 			op.backOff()
 		case res.code != 0 || res.diverging != nil || res.more || res.preferred != nil:
@@ -261,7 +268,7 @@ func (r *fetchResult) unknown() bool {
 func (op *fetchOp) readOne(res *fetchResult, t *Topic, err error, left int, first bool) {
 	if err == nil {
 		res.topic = t
-		err = op.readPartition(res, t, left, first)
+		err = op.refer(res, t, op.readPartition(res, t, left, first))
 	}
 	if op.r.Version >= 16 && err != nil {
 		res.leader = op.b.currentLeader(t, res.part.partition, err)
@@ -303,6 +310,9 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 	}
 	if err := p.CheckEpoch(part.currentEpoch); err != nil {
 		return err
+	}
+	if op.exhaustsReplica(p, part) {
+		return errOutdatedReplica
 	}
 	if part.offset > p.LogEnd() && !p.Leadership().Ready {
 		return notHere(p, part)

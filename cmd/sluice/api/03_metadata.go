@@ -65,9 +65,13 @@ func (b *Broker) metadata(r *Request) {
 // answerMetadata answers, unless a leader is being elected: then it looks again, ever more seldom and not for long.
 func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed map[string]error, pause time.Duration) {
 	resp := b.metadataAnswer(r, req, failed)
+	if b.referMetadata(r, req, resp) {
+		return
+	}
+
 	b.nameLikely(resp, false)
 	switch {
-	case !b.unsettled(resp):
+	case !b.unsettled(resp) && !b.namesReconnecting(resp):
 	case pause <= electionHeld: // so far it waited for pause less a look
 		b.Clock.AfterFunc(pause, func() { b.answerMetadata(r, req, failed, 2*pause) })
 		return

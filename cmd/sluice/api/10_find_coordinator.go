@@ -62,8 +62,12 @@ func (b *Broker) answerOnceElected(r *Request, req *kmsg.FindCoordinatorRequest,
 	}
 
 	t := b.Controller.Image().Topic(home)
+	if b.referCoordinator(r, t, keys) {
+		return
+	}
+
 	electing := func(key string) bool {
-		id := kafkaproto.PartitionID{Topic: t.ID, Partition: coord.PartitionOf(key, int32(len(t.Partitions)))}
+		id := coordinatorPartition(t, key)
 		return !b.leads(id) && b.electing(id)
 	}
 	wait := t != nil && len(t.Partitions) > 0 && slices.ContainsFunc(keys, electing)
@@ -149,8 +153,7 @@ func (b *Broker) locate(r *Request, c *kmsg.FindCoordinatorResponseCoordinator, 
 		b.noCoordinator(r, c)
 		return
 	}
-	n := coord.PartitionOf(id, int32(len(t.Partitions)))
-	lead, ok := b.knownLeader(kafkaproto.PartitionID{Topic: t.ID, Partition: n})
+	lead, ok := b.knownLeader(coordinatorPartition(t, id))
 	if !ok {
 		b.noCoordinator(r, c)
 		return
@@ -162,6 +165,11 @@ func (b *Broker) locate(r *Request, c *kmsg.FindCoordinatorResponseCoordinator, 
 		}
 	}
 	b.noCoordinator(r, c)
+}
+
+// coordinatorPartition returns the partition of a coordinators' topic that holds a group or a transactional id.
+func coordinatorPartition(t *meta.Topic, key string) kafkaproto.PartitionID {
+	return kafkaproto.PartitionID{Topic: t.ID, Partition: coord.PartitionOf(key, int32(len(t.Partitions)))}
 }
 
 func (b *Broker) noCoordinator(r *Request, c *kmsg.FindCoordinatorResponseCoordinator) {

@@ -14,10 +14,12 @@ type activity struct {
 	requests, throttledMs               atomic.Int64
 	awaitedFetchQuota                   atomic.Bool // the last fetch response was throttled
 	throttles                           throttleHistory
+	referral                            referral
 }
 
 func (a *activity) record(r *Request) {
 	a.requests.Add(1)
+	a.referral.note(r)
 	if a.lastAPI.Load() != r.row {
 		a.lastAPI.Store(r.row)
 	}

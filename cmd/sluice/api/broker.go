@@ -107,6 +107,7 @@ type Broker struct {
 	topics     atomic.Pointer[topicTable]
 	sessions   sessionCache
 	leaderless leaderless
+	referrals  referrals
 	catchUp    catchUp
 	lines      lines // producers that wait for a leader
 	loads      loadWaits
@@ -138,6 +139,7 @@ func (b *Broker) Start() {
 // Opened is called for each new connection.
 func (b *Broker) Opened(c *server.Conn) {
 	info := &ClientInfo{}
+	info.activity.referral.openedIsolated = b.isolated()
 	c.SetUser(info)
 	b.conns.Store(info, nil)
 	b.openLogin(c, &info.login)

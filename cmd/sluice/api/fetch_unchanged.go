@@ -60,7 +60,7 @@ func (op *fetchOp) unchanged(t *Topic, part *fetchPart) bool {
 	if part.offset < hw && part.offset < p.Limit(op.iso) {
 		return false
 	}
-	if p.Offline() != nil {
+	if p.Offline() != nil || op.exhaustsReplica(p, part) {
 		return false
 	}
 

@@ -77,6 +77,13 @@ func (e *leaderless) young(now time.Time, id kafkaproto.PartitionID, epoch kafka
 	return now.Sub(x.since) < within
 }
 
+// forget makes the next call of young begin a new period.
+func (e *leaderless) forget(id kafkaproto.PartitionID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.seen, id)
+}
+
 // electing tells whether another broker may lead a partition soon, and none is known to do so now. What is led here is
 // not noted as leaderless, or the next hand-over would be taken for an election that goes on since then, and who comes
 // meanwhile would be sent away without a word where to.
@@ -102,8 +109,11 @@ func (b *Broker) nameLikely(resp *kmsg.MetadataResponse, all bool) {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			id := kafkaproto.PartitionID{Topic: t.TopicID, Partition: p.Partition}
-			if p.ErrorCode != kerr.LeaderNotAvailable.Code || !b.electing(id) {
+			if p.ErrorCode != kerr.LeaderNotAvailable.Code {
+				continue
+			}
+			id := b.storedAs(t.TopicID, p.Partition)
+			if !b.electing(id) {
 				continue
 			}
 			last, _ := b.knownLeader(id)
@@ -128,7 +138,7 @@ func (b *Broker) unsettled(resp *kmsg.MetadataResponse) (yes bool) {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if p.ErrorCode == kerr.LeaderNotAvailable.Code && b.electing(kafkaproto.PartitionID{Topic: t.TopicID, Partition: p.Partition}) {
+			if p.ErrorCode == kerr.LeaderNotAvailable.Code && b.electing(b.storedAs(t.TopicID, p.Partition)) {
 				yes = true // the others are noted, too
 			}
 		}

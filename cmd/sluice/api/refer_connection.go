@@ -1,0 +1,86 @@
+package api
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+)
+
+const (
+	// leastStay is how long an isolated broker responds on a new connection in any case. It bounds the rate at which the
+	// clients of a real survivor reconnect. Requests arrive no faster from afar, so it need not follow the distance.
+	leastStay = time.Second
+	// uncertainResponses is the number of responses after which a client is taken to ask no other broker.
+	uncertainResponses = 5
+)
+
+// referral is the state of one connection to a broker that may have to refer its client.
+type referral struct {
+	judgeAt        atomic.Int64 // the steady time from which a fetch judges its followers again
+	carriesRecords atomic.Bool  // The client has sent Produce, Fetch or ShareFetch.
+	misled         atomic.Bool  // The client has produced to a follower while a replica was unreachable.
+	inspects       atomic.Bool  // The client has asked for this broker's own view of the replicas.
+
+	mu             sync.Mutex
+	openedIsolated bool // The client connected although the broker was isolated, so it may know no other.
+	responses      int  // with uncertain leaders
+	firstAt        time.Duration
+}
+
+// note records what a request shows about the connection's use.
+func (c *referral) note(r *Request) {
+	switch req := r.Body.(type) {
+	case *kmsg.ProduceRequest, *kmsg.FetchRequest, *kmsg.ShareFetchRequest:
+		if !c.carriesRecords.Load() {
+			c.carriesRecords.Store(true)
+		}
+	case *kmsg.MetadataRequest:
+		if ext.Replicas.Has(&req.UnknownTags) {
+			c.inspects.Store(true)
+		}
+	}
+}
+
+// exhausted counts a request whose response would be uncertain, and reports whether the client should ask elsewhere.
+func (c *referral) exhausted(now time.Duration, allowed int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.responses == 0 {
+		c.firstAt = now
+	}
+	c.responses++
+	return !c.openedIsolated || (c.responses > allowed && now-c.firstAt >= leastStay)
+}
+
+// dismiss closes the connection instead of giving an uncertain response, if that is due. Every client then keeps what it
+// knows, and chooses a broker again.
+func (r *Request) dismiss() bool {
+	if _, inProcess := r.Conn.NetConn().(delegatedConn); inProcess {
+		return false // Its client reaches other brokers only through this one.
+	}
+
+	c := &r.Info().activity.referral
+	if c.inspects.Load() {
+		return false
+	}
+
+	allowed := uncertainResponses
+	if r.needsGuess() {
+		allowed = 1
+	}
+	if !c.exhausted(r.broker.Clock.Steady(), allowed) {
+		return false
+	}
+
+	r.Close("")
+	return true
+}
+
+// needsGuess reports whether the request has a version from before KIP-482. Some clients of those versions fail, or never
+// ask another broker, when a leader or coordinator is reported as unavailable.
+func (r *Request) needsGuess() bool { return !r.flexible }

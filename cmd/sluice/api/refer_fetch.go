@@ -1,0 +1,104 @@
+package api
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+// referralPause delays a response that only refers the consumer, so that one with nowhere to go does not spin. It also
+// separates two judgements of a connection's current followers. Neither need follow the distance.
+const referralPause = 250 * time.Millisecond
+
+var errOutdatedReplica = kafkaproto.Faultf(kerr.NotLeaderForPartition,
+	"this replica is not in sync with a leader, and may lack newer records")
+
+// errHandedOver replaces FENCED_LEADER_EPOCH during a shutdown. The fetch then waits for the new leader and names it, which
+// franz-go heeds only with this code.
+var errHandedOver = kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker is stopping")
+
+// stopping reports whether this broker has announced its shutdown.
+func (b *Broker) stopping() bool {
+	self := b.Controller.Image().Node(b.NodeID)
+	return self != nil && self.Stopping
+}
+
+// judgementDue reports whether an evaluation judges its followers. That takes the leader table's lock for each of them, so
+// a busy consumer's fetches do it only now and then.
+func (op *fetchOp) judgementDue(final bool) bool {
+	if op.b.Peers == nil {
+		return false
+	}
+
+	at := &op.r.Info().activity.referral.judgeAt
+	now := op.b.Clock.Steady()
+	if !final && int64(now) < at.Load() {
+		return false
+	}
+	at.Store(int64(now + referralPause))
+	return true
+}
+
+// exhaustsReplica reports whether the consumer has read all that an outdated follower has.
+func (op *fetchOp) exhaustsReplica(p *engine.Partition, part *fetchPart) bool {
+	if op.b.Peers == nil {
+		return false
+	}
+
+	lead := p.Leadership()
+	trusted := lead.Leading || (lead.Leader >= 0 && !op.judging)
+	if trusted {
+		return false
+	}
+	if p.Offline() != nil {
+		_, led := op.b.knownLeader(p.ID())
+		return led && op.sentByRack // Other consumers get the reason.
+	}
+	if part.offset < p.Limit(op.iso) {
+		return false
+	}
+
+	standing := op.b.followerStanding(p.ID())
+	if standing != current {
+		op.r.Info().activity.referral.judgeAt.Store(0)
+		op.endWaitAfter(referralPause) // No watcher reports the end of followerPatience.
+	}
+	return standing == outdated
+}
+
+// refer returns the error to report for a partition. It sends a consumer that reads here because of its rack back to the
+// leader with a preferred replica instead: after an error, franz-go and KafkaJS stay at their follower.
+func (op *fetchOp) refer(res *fetchResult, t *Topic, err error) error {
+	if err == nil || op.b.Peers == nil || op.asBroker() {
+		return err
+	}
+
+	b := op.b
+	id := t.PartitionID(res.part.partition)
+	if errors.Is(err, kerr.FencedLeaderEpoch) && b.stopping() && !b.leads(id) {
+		return errHandedOver
+	}
+	if !errors.Is(err, kerr.NotLeaderForPartition) {
+		return err
+	}
+
+	cutOff := b.cutOffFrom(id)
+	res.referred = cutOff || errors.Is(err, errOutdatedReplica)
+
+	lead, known := b.knownLeader(id)
+	ledElsewhere := (known || cutOff) && lead.Term > 0 && lead.Node != b.NodeID
+	epoch := res.part.currentEpoch
+	knowsLeader := epoch == lead.Term || epoch == kafkaproto.NoEpoch
+	if !ledElsewhere || !knowsLeader || t.views != nil || !op.sentByRack {
+		return err
+	}
+
+	res.preferred = new(lead.Node)
+	res.referred = true
+	res.committed = false
+	return nil
+}
