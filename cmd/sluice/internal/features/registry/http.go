@@ -61,6 +61,9 @@ func (r *Registry) Handler(actor audit.Actor) http.Handler {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		body, err := c.serve(w)
+		if r.isolated() {
+			w.Header().Set("Connection", "close") // A load balancer then chooses a ready broker.
+		}
 		status := http.StatusOK
 		if rejected := new(rules.Error); errors.As(err, &rejected) {
 			status, body = rejected.Code.Status(), rejected

@@ -30,6 +30,9 @@ const (
 	// freshWithin is how long a read waits for a refresh before it uses the local image (S2). A refresh takes two
 	// round trips, and may wait for the one before it.
 	freshWithin = 2 * time.Second
+	// isolatedTimeout replaces requestTimeout on an isolated broker, so that the client soon tries its next URL.
+	// No round trip succeeds there, so it need not follow the distance.
+	isolatedTimeout = 5 * time.Second
 	// retryPause separates two attempts to reach the active controller.
 	retryPause = 50 * time.Millisecond
 )
@@ -46,6 +49,8 @@ type Options struct {
 	// Static, if set, and Node let the authorizers of other nodes forbid administrative requests.
 	Static *config.Static
 	Node   kafkaproto.NodeID
+	// Isolated is host.Peers.Isolated. It may be nil.
+	Isolated func() bool
 	// ReadOnly is sluice.http.read.only.
 	ReadOnly bool
 	// UserLimit is sluice.schema.registry.user.max.bytes.
@@ -80,6 +85,12 @@ func (r *Registry) run(ctx context.Context, c *call) (any, error) {
 		fresh = r.o.Catalog.AwaitRefresh(short) == nil
 		cancel()
 	}
+	if !fresh && r.isolated() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, isolatedTimeout, errIsolated)
+		defer cancel()
+	}
+
 	var uncertain *outcome // of an attempt that may have been applied
 	for {
 		out, err := r.attempt(ctx, c, fresh)
@@ -104,6 +115,11 @@ func (r *Registry) run(ctx context.Context, c *call) (any, error) {
 		fresh = true
 	}
 }
+
+func (r *Registry) isolated() bool { return r.o.Isolated != nil && r.o.Isolated() }
+
+var errIsolated = rules.Errorf(rules.TimedOut,
+	"This broker cannot reach the active controller. A change may have been applied: repeat the request at another broker.")
 
 var errStale = errors.New("the local image may be out of date")
 
@@ -151,6 +167,9 @@ func (r *Registry) refresh(ctx context.Context) error {
 			return nil
 		}
 		_ = task.Sleep(ctx, clock.System, retryPause) // the loop checks ctx
+	}
+	if errors.Is(context.Cause(ctx), errIsolated) {
+		return errIsolated
 	}
 	return rules.Errorf(rules.TimedOut, "The active controller did not respond within %v. A change may have been applied: repeat the request.", requestTimeout)
 }
