@@ -26,6 +26,8 @@
 //	    __consumer_offsets must then show that order, unless compaction has removed the evidence.
 //	K8  The latest offset that a client was told never goes back.
 //
+// Progress is checked while the clients run: Load.Silent for the writers, and Load.Undelivered for the consumers.
+//
 // Check is a pure function over histories and is itself tested by mutation: every kind of damage done
 // to a good history has to be found under its own rule.
 //

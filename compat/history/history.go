@@ -96,6 +96,7 @@ type recorder struct {
 	pending int
 	history History
 	reached map[Place]reached
+	alone   []*Session // of the readers outside the group
 }
 
 // reached is how far the clients of a place have come.

@@ -339,6 +339,7 @@ func (l *Load) read() {
 	r := &member{l: l, sessions: map[Place]*Session{}}
 	for _, p := range l.o.Places {
 		r.sessions[p] = l.r.session(p)
+		l.r.readsAlone(r.sessions[p])
 	}
 	for l.reading.Err() == nil {
 		r.read(cl.PollRecords(l.reading, 500))

@@ -53,6 +53,7 @@ func (w *World) endure() {
 	if b := w.parts[0].client.leader(); b != nil && w.seed/kinds%2 == 1 {
 		victim = b.node
 	}
+	consumers := w.settledConsumers()
 	o := outages[w.seed%kinds](w, w.broker(victim))
 	w.note("outage: %s", o.what)
 	began := w.clock.Now()
@@ -60,6 +61,7 @@ func (w *World) endure() {
 	parts := slices.DeleteFunc(slices.Clone(w.parts), func(p *Part) bool { return !p.tolerates(o) })
 	w.Stats.Tolerated += len(parts)
 	w.requireProgress("while "+o.what, brokers, parts, o.within, w.Step)
+	w.requireDelivery("while "+o.what, consumers, parts, o.within+referralTime)
 	if o.lasts == 0 {
 		return
 	}
