@@ -46,11 +46,23 @@ func (b *Broker) cutOffFrom(id kafkaproto.PartitionID) bool {
 	}
 
 	if _, known := b.knownLeader(id); known {
-		return false // A leader without a majority steps down.
+		return b.losesLeadership(id)
 	}
 
 	unheard := len(b.unheard(id))
 	return unheard > 0 && 2*unheard >= len(b.replicasOf(id)) // One of two replicas can continue alone.
+}
+
+// losesLeadership reports whether this broker leads a partition, but is about to step down for lack of a majority.
+func (b *Broker) losesLeadership(id kafkaproto.PartitionID) bool {
+	p := b.Engine.ByID(id)
+	if p == nil || !p.Leadership().Leading || p.SoleVoter() {
+		return false
+	}
+
+	voters, _ := b.Engine.Voters(id)
+	unheard := slices.DeleteFunc(slices.Clone(voters), b.hears)
+	return 2*len(unheard) > len(voters)
 }
 
 // standing is how well a follower knows the end of its partition.

@@ -47,16 +47,13 @@ func (b *Broker) uncertainTopic(t kmsg.MetadataResponseTopic) bool {
 		return controller < 0 || !b.hears(controller)
 	}
 	return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-		if p.Leader == int32(b.NodeID) {
-			return !b.hasLastingLeader(t.TopicID, p)
-		}
-		return p.Leader < 0 && b.cutOffFrom(b.storedAs(t.TopicID, p.Partition))
+		return b.cutOffFrom(b.storedAs(t.TopicID, p.Partition))
 	})
 }
 
 // hasLastingLeader reports whether a partition has a leader that is not about to step down for lack of a majority.
 func (b *Broker) hasLastingLeader(topic kafkaproto.TopicID, p kmsg.MetadataResponseTopicPartition) bool {
-	return p.Leader >= 0 && 2*len(b.unheard(b.storedAs(topic, p.Partition))) <= len(p.Replicas)
+	return p.Leader >= 0 && !b.losesLeadership(b.storedAs(topic, p.Partition))
 }
 
 // keepsPartitionOf reports whether this broker is the lasting leader of one of a topic's partitions.
@@ -77,11 +74,12 @@ func (b *Broker) guessLeaders(t kmsg.MetadataResponseTopic, listed []brokerAddre
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		id := b.storedAs(t.TopicID, p.Partition)
-		if p.Leader >= 0 || !b.cutOffFrom(id) {
+		if !b.cutOffFrom(id) {
 			continue
 		}
 
 		p.ErrorCode = 0
+		p.Leader = -1
 		if presumed := b.presumedLeaders(id, listed); allTopics && len(presumed) > 0 {
 			last, _ := b.knownLeader(id)
 			p.Leader = presumed[0].id
