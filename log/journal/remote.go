@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
@@ -40,11 +41,52 @@ func (g *GroupState) applyRemote(v Remote) error {
 // pointer raises the log start to its own start. Any other raises it to the local start, because the records before
 // that exist nowhere any more.
 func (g *GroupState) RemoteAt(index uint64) (r Remote, start kafkaproto.Offset) {
-	r, start = g.Remote, g.Window.LogStart
-	for _, s := range g.Sides {
+	return new(RemoteCursor).At(g, index)
+}
+
+// RemoteCursor computes RemoteAt for successive states of one group. While the index rises and the window stays, it
+// reads each non-data entry once. The zero value is ready for use by many goroutines.
+type RemoteCursor struct {
+	mu sync.Mutex
+	// The state from which the cursor began.
+	window Window
+	base   Remote
+	// The number of entries read, and the index and term of the last. In Raft these identify the earlier entries too.
+	read        int
+	index, term uint64
+
+	remote Remote
+	start  kafkaproto.Offset
+}
+
+func (c *RemoteCursor) continues(g *GroupState, index uint64) bool {
+	if c.read == 0 || c.read > len(g.Sides) || c.index > index {
+		return false
+	}
+	last := &g.Sides[c.read-1]
+	return last.Index == c.index && last.Term == c.term && g.Window == c.window && g.Remote == c.base
+}
+
+// At returns g.RemoteAt(index).
+func (c *RemoteCursor) At(g *GroupState, index uint64) (r Remote, start kafkaproto.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	r, start = c.remote, c.start
+	if !c.continues(g, index) {
+		r, start = g.Remote, g.Window.LogStart
+		c.window = g.Window
+		c.base = g.Remote
+		c.read = 0
+	}
+
+	for _, s := range g.Sides[c.read:] {
 		if s.Index > index {
 			break
 		}
+		c.read++
+		c.index, c.term = s.Index, s.Term
+
 		start = max(start, logStartOf(s))
 		if s.Kind != SideRemote || s.Index <= r.Index {
 			continue
@@ -57,6 +99,7 @@ func (g *GroupState) RemoteAt(index uint64) (r Remote, start kafkaproto.Offset) 
 			start = max(start, r.LocalStart)
 		}
 	}
+	c.remote, c.start = r, start
 	return r, start
 }
 
