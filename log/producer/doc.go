@@ -28,7 +28,7 @@
 //	P6  A transactional batch is no duplicate of one whose transaction is over. Who keeps its epoch
 //	    may give a sequence a second time, to another record, when its transaction was ended under it:
 //	    that one is refused. Kafka acknowledges it, and writes nothing.
-//	P7  Only Expire removes a committed producer. MaxProducers limits what a leader accepts from
+//	P7  Only expiry removes a committed producer. MaxProducers limits what a leader accepts from
 //	    clients; markers, followers and replay are never limited.
 //	P8  Once the table is half full, a user adds a producer only while it has added fewer than there
 //	    are free slots. It thus leaves half of them to others, also after a restart or a failover.

@@ -63,14 +63,15 @@ func (s *State) get(id kafkaproto.ProducerID) (entry, bool) {
 	if e := s.producers[id]; e != nil {
 		return *e, true
 	}
-	if p, ok := s.packed[id]; ok {
+	if p, ok := s.packed.get(id); ok {
 		return p.unpack(), true
 	}
 	return entry{view: emptyView()}, false
 }
 
 func (s *State) has(id kafkaproto.ProducerID) bool {
-	return s.producers[id] != nil || s.packed[id] != ""
+	_, isPacked := s.packed.get(id)
+	return isPacked || s.producers[id] != nil
 }
 
 // put adds a producer, or replaces its packed form. It may pack the others.
@@ -79,8 +80,8 @@ func (s *State) put(id kafkaproto.ProducerID, e entry) *entry {
 		s.packIdle()
 	}
 	s.charge(e.payer, entryBytes)
-	if p, ok := s.packed[id]; ok {
-		delete(s.packed, id)
+	if p, ok := s.packed.get(id); ok {
+		s.packed.remove(id)
 		s.charge(e.payer, -p.bytes())
 	}
 	s.producers[id] = &e
@@ -95,11 +96,8 @@ func (s *State) packIdle() {
 			busy[id] = e
 			continue
 		}
-		if s.packed == nil {
-			s.packed = make(map[kafkaproto.ProducerID]packed)
-		}
 		p := e.pack()
-		s.packed[id] = p
+		s.packed.add(id, p)
 		s.charge(e.payer, p.bytes()-entryBytes)
 	}
 	s.producers, s.packAt = busy, 2*len(busy)
@@ -114,27 +112,28 @@ type idleProducer struct {
 	state packed
 }
 
-// expireIdle removes the producers that have been idle for the expiration, and shrinks the rest.
-func (s *State) expireIdle(nowMs, steadyMs int64) {
+// removeIdle packs the idle producers, removes the expired ones, and returns their number.
+func (s *State) removeIdle(pause func(), expired func(kafkaproto.ProducerID, packed) bool) (removed int) {
 	if len(s.producers) > 0 || cap(s.pending) > 0 {
 		s.packIdle()
 	}
-	before := len(s.packed)
-	for id, p := range s.packed {
-		if rest := p; nowMs-s.future.Limit(idleProducer{id, p}, rest.next(), nowMs, steadyMs) >= s.o.ExpirationMs {
-			delete(s.packed, id)
-			s.charge(int32(rest.next()), -p.bytes())
+
+	s.packed.removeIf(func(id kafkaproto.ProducerID, p packed) bool {
+		if !expired(id, p) {
+			return false
 		}
-	}
-	s.future.Sweep()
-	if len(s.packed) < before-before/4 {
-		s.packed = maps.Collect(maps.All(s.packed))
-	}
+		s.charge(p.unpack().payer, -p.bytes())
+		removed++
+		return true
+	}, pause)
+	return removed
 }
 
 func (s *State) ids() []kafkaproto.ProducerID {
 	ids := slices.AppendSeq(make([]kafkaproto.ProducerID, 0, s.Len()), maps.Keys(s.producers))
-	ids = slices.AppendSeq(ids, maps.Keys(s.packed))
+	for _, shard := range s.packed.shards {
+		ids = slices.AppendSeq(ids, maps.Keys(shard.producers))
+	}
 	slices.Sort(ids)
 	return ids
 }
