@@ -183,7 +183,7 @@ func (s *Segment) truncateLocked(pos int64) error {
 	s.dropTxns(s.w.next)
 	s.headers.recent = headers.Run{}
 	s.flushed.unpublished = nil
-	if int(s.flushed.txns.N) > len(s.txns) {
+	if int(s.flushed.txns.N) > s.txns.len() {
 		s.flushed.txns = index.Count{}
 	}
 	return nil

@@ -29,7 +29,8 @@
 //	SG7  Files stay open until the last reader has left, and no more than the cache's bound of sealed
 //	     ones beyond those in use.
 //	SG8  Opening a segment reads, and a flushed segment keeps in memory, an amount that does not grow with
-//	     its batches. The aborted transactions of an active segment are the exception.
+//	     its batches. Aborted transactions are the exception: 512 of them take 32 bytes, and opening an active
+//	     segment verifies all of them.
 //
 // Errors: bytes that are not what was written are marked as corruption (kafkaproto.IsCorrupt), and so are
 // bytes that the disk cannot read (vfs.IsUnreadable). The latter are never a torn tail. Other errors are not marked.

@@ -33,7 +33,7 @@ type snapshot struct {
 	times    []index.Time
 	rafts    []index.Raft
 	sums     []index.Sum
-	txns     []index.Txn
+	txns     txnList
 	// keepTxns leaves .txnindex as it is; the summary has its count already.
 	keepTxns bool
 	// staged leaves the summary to StagedFlush.Publish.
@@ -46,7 +46,7 @@ func (s *Segment) snapshotLocked() snapshot {
 	return snapshot{
 		sum: s.w.summary(), stored: m.stored.Summary, lastBase: s.w.lastBase,
 		offsets: m.offsets.View(), times: m.times.View(), rafts: m.rafts.View(),
-		sums: m.sums.View(), txns: s.txns[:len(s.txns):len(s.txns)],
+		sums: m.sums.View(), txns: s.txns,
 	}
 }
 
@@ -85,7 +85,7 @@ func (s *Segment) flushIndexes() error {
 		snap, ok := activeSnapshot(s)
 		done := &s.flushed
 		current := done.valid && !done.sealed && !done.dirty
-		if !ok || (current && done.size == snap.sum.LogSize && int(done.txns.N) == len(snap.txns)) {
+		if !ok || (current && done.size == snap.sum.LogSize && int(done.txns.N) == snap.txns.len()) {
 			return nil
 		}
 		if err := s.write(&snap); err != nil {
@@ -168,7 +168,7 @@ func (s *Segment) sealWith(snap *snapshot) error {
 }
 
 // letGoLocked frees what a sealed segment has on disk.
-func (s *Segment) letGoLocked() { s.w.mem, s.txns = nil, nil }
+func (s *Segment) letGoLocked() { s.w.mem, s.txns = nil, txnList{} }
 
 // write brings the index files up to the snapshot and fills in its counts. .raftindex goes last: its
 // summary is what vouches for the others. The caller holds flush. errIndex: stored entries are lost.
@@ -190,9 +190,9 @@ func (s *Segment) write(snap *snapshot) error {
 	if sum.Times, err = writeEntries(file(extTime, stored.Times), snap.times, index.Time.Encode); err != nil {
 		return err
 	}
-	if !snap.keepTxns && (len(snap.txns) > 0 || s.flushed.txns.N > 0 || *s.suffix.Load() == Cleaned) {
+	if !snap.keepTxns && (snap.txns.len() > 0 || s.flushed.txns.N > 0 || *s.suffix.Load() == Cleaned) {
 		// The cleaner's file is written even when empty, so that it replaces the old one at the swap.
-		if sum.Txns, err = writeTxns(file(extTxn, s.flushed.txns), snap.txns); err != nil {
+		if sum.Txns, err = snap.txns.write(file(extTxn, s.flushed.txns)); err != nil {
 			return err
 		}
 		s.flushed.txns = sum.Txns

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"errors"
 	"os"
 
 	"github.com/sluicelog/sluice/log/index"
@@ -16,6 +15,7 @@ type indexFile struct {
 	have      index.Count              // the entries that it holds
 	header    func(index.Count) []byte // nil leaves the bytes before start unchanged
 	writeback bool                     // a sync will follow, so the kernel should start to write
+	allowHole bool                     // the file may have lost the entries that it held
 }
 
 // writeEntries appends the entries, then writes the header, and truncates whatever follows the entries. It returns
@@ -50,7 +50,7 @@ func (to indexFile) write(f vfs.File, b []byte, at int64, count index.Count) err
 	if err != nil {
 		return err
 	}
-	if to.have.N > 0 && size < at {
+	if to.have.N > 0 && size < at && !to.allowHole {
 		return to.s.corruptf("%w: %s has %d bytes, %d were written", errIndex, f.Name(), size, at)
 	}
 
@@ -71,14 +71,4 @@ func (to indexFile) write(f vfs.File, b []byte, at int64, count index.Count) err
 		return f.Truncate(end)
 	}
 	return nil
-}
-
-// writeTxns brings .txnindex up to the whole list.
-func writeTxns(to indexFile, txns []index.Txn) (index.Count, error) {
-	count, err := writeEntries(to, txns[to.have.N:], index.Txn.Encode)
-	if errors.Is(err, errIndex) {
-		to.have = index.Count{}
-		return writeEntries(to, txns, index.Txn.Encode)
-	}
-	return count, err
 }

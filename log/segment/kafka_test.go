@@ -91,7 +91,8 @@ func goldenTxns(t *testing.T, base kafkaproto.Offset) []AbortedTxn {
 	sum := s.w.summary()
 	sum.Txns.N = uint32(len(b) / index.TxnSize)
 	sum.Txns.CRC = index.CRC(0, b)
-	txns, err := s.loadTxns(&sum)
+	list, err := loadTxns(s, sum.Txns, true)
+	txns := list.recent
 	if err != nil || len(txns) != 3 {
 		t.Fatalf("%d aborted transactions, %v", len(txns), err)
 	}

@@ -116,7 +116,7 @@ func (s *Segment) openActive(o Options) error {
 	if err != nil || b.size != size {
 		return unlessCorrupt(err)
 	}
-	s.txns, err = s.loadTxns(sum)
+	s.txns, err = loadTxns(s, sum.Txns, true)
 	if s.txnsLost = err != nil; unlessCorrupt(err) != nil {
 		return err
 	}
@@ -281,14 +281,4 @@ func (s *Segment) loadSums(sum *index.Summary) ([]index.Sum, error) {
 		return nil, err
 	}
 	return index.ParseSums(b)
-}
-
-// loadTxns reads .txnindex. It cannot be made again from the batches of one segment, so that it is
-// missing is damage.
-func (s *Segment) loadTxns(sum *index.Summary) ([]index.Txn, error) {
-	txns, err := loadEntries(s, extTxn, 0, index.TxnSize, sum.Txns, index.ParseTxns)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = kafkaproto.MarkCorrupt(err)
-	}
-	return txns, err
 }

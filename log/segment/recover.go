@@ -7,7 +7,6 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/log/index"
 	"github.com/sluicelog/sluice/log/internal/headers"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -109,7 +108,10 @@ func (s *Segment) recovered(f vfs.File, r Recovery, out *Recovered) (*builder, e
 	out.TxnsTo = s.base
 	if !s.ready.Load() {
 		s.mu.Lock()
-		s.txns, s.txnsLost = txns, false
+		s.txns, s.txnsLost = txnList{}, false
+		if txns != nil {
+			s.txns = *txns
+		}
 		s.mu.Unlock()
 	}
 	if txns != nil {
@@ -139,7 +141,7 @@ func (s *Segment) recovered(f vfs.File, r Recovery, out *Recovered) (*builder, e
 
 // startRecovery is a builder at the end of what the indexes on disk cover, with the aborted
 // transactions up to there; or one at the start.
-func (s *Segment) startRecovery(f vfs.File, r Recovery) (*builder, []index.Txn, error) {
+func (s *Segment) startRecovery(f vfs.File, r Recovery) (*builder, *txnList, error) {
 	s.setFlushed(flushed{})
 	fresh := s.builder(r.BaseIndex)
 	sum, err := s.loadSummary(s.fileSize)
@@ -160,11 +162,11 @@ func (s *Segment) startRecovery(f vfs.File, r Recovery) (*builder, []index.Txn, 
 		return &fresh, nil, err
 	}
 	s.setFlushed(flushedBy(sum))
-	txns, err := s.loadTxns(sum)
-	if err == nil && txns == nil {
-		txns = []index.Txn{}
+	txns, err := loadTxns(s, sum.Txns, true)
+	if err != nil {
+		return &b, nil, unlessCorrupt(err)
 	}
-	return &b, txns, unlessCorrupt(err)
+	return &b, &txns, nil
 }
 
 // sameIndex asks whether the raft indexes that the builder has are those of the caller, who knows
@@ -302,7 +304,7 @@ func (s *Segment) finishRecovery(b *builder, from int64, out *Recovered) {
 	if !done {
 		return
 	}
-	if out.TxnsTo < b.next { // a part of a list must not be vouched for: SetAborted writes the indexes
+	if out.TxnsTo < b.next || s.txnsLost { // a part of a list must not be vouched for: SetAborted writes the indexes
 		return
 	}
 	snap := s.snapshotLocked()

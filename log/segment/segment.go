@@ -118,7 +118,7 @@ type Segment struct {
 	names  sync.RWMutex // held while files are renamed, shared while one is opened
 
 	flushed  flushed
-	txns     []index.Txn
+	txns     txnList
 	txnsLost bool // .txnindex was damaged and SetAborted was not called yet
 	sealing  bool // Seal was called: no more appends
 	w        builder

@@ -1,9 +1,9 @@
 package segment
 
 import (
+	"math"
 	"os"
 	"slices"
-	"sort"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/index"
@@ -20,8 +20,16 @@ func (s *Segment) AppendAborted(a AbortedTxn) error {
 	if s.sealed.Load() || s.sealing {
 		return s.errorf("aborted transaction: %w", ErrSealed)
 	}
-	if n := len(s.txns); n == 0 || a.LastOffset > s.txns[n-1].LastOffset {
-		s.txns = append(s.txns, a)
+	if a.LastOffset <= s.txns.lastMarker() {
+		return nil
+	}
+
+	s.txns.recent = append(s.txns.recent, a)
+	if s.txns.spillDue(s) && !s.txnsLost && s.flush.TryLock() { // a commit must not wait for a flush
+		defer s.flush.Unlock()
+		if !s.closed.Load() {
+			s.txns.spill(s)
+		}
 	}
 	return nil
 }
@@ -29,29 +37,117 @@ func (s *Segment) AppendAborted(a AbortedTxn) error {
 // Aborted lists the aborted transactions whose markers are in this segment, in marker order. A
 // corruption error means that the file must be made again from the batches: SetAborted.
 func (s *Segment) Aborted() ([]AbortedTxn, error) {
+	txns, _, err := AbortedBetween(s, 0, math.MaxInt64)
+	return txns, err
+}
+
+// AbortedBetween is Aborted for the transactions that end at or after from and begin before to. It reads only that part
+// of the list. complete means that no later segment lists another.
+func AbortedBetween(s *Segment, from, to kafkaproto.Offset) (txns []AbortedTxn, complete bool, err error) {
+	err = withTxns(s, func(t txnList) (err error) {
+		txns, complete, err = t.between(s, from, to)
+		return err
+	})
+	return txns, complete, err
+}
+
+// LastAborted returns the offset of the last marker that Aborted lists, or -1.
+func LastAborted(s *Segment) (last kafkaproto.Offset, err error) {
+	err = withTxns(s, func(t txnList) error {
+		last = t.lastMarker()
+		return nil
+	})
+	return last, err
+}
+
+// VerifyAborted returns the error of Aborted, without holding the list in memory.
+func VerifyAborted(s *Segment) error {
+	return withTxns(s, func(t txnList) error {
+		_, err := loadTxns(s, t.stored(), false)
+		return err
+	})
+}
+
+func withTxns(s *Segment, read func(txnList) error) error {
 	if err := s.usable(); err != nil {
-		return nil, err
+		return err
 	}
 	defer s.Release()
+
+	t, err := currentTxns(s)
+	if err == nil {
+		err = read(t)
+	}
+	if err != nil && s.closed.Load() { // Remove may have taken the file since usable, which is no corruption.
+		return s.errorf("%w", ErrGone)
+	}
+	return err
+}
+
+// currentTxns returns the list. That of a sealed segment is loaded for its first reader.
+func currentTxns(s *Segment) (txnList, error) {
 	s.mu.Lock()
-	txns, lost := slices.Clone(s.txns), s.txnsLost
+	t, lost, sum := s.txns, s.txnsLost, s.summary.Load()
 	s.mu.Unlock()
 	if lost {
-		return nil, s.corruptf(".txnindex was corrupt")
+		return txnList{}, s.corruptf(".txnindex was corrupt")
 	}
-	sum := s.summary.Load()
-	if sum == nil {
-		return txns, nil
+	if sum == nil || (len(t.recent) == 0 && t.stored() == sum.Txns) {
+		return t, nil
 	}
-	txns, err := s.loadTxns(sum)
-	if err != nil && s.closed.Load() { // Remove may have taken the file since usable, which is no corruption.
-		return nil, s.errorf("%w", ErrGone)
+
+	t, err := loadTxns(s, sum.Txns, false)
+	if err != nil {
+		return txnList{}, err
 	}
-	return txns, err
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.summary.Load() == sum {
+		s.txns = t
+	}
+	return t, nil
+}
+
+// AbortedWriter is SetAborted for a list that may not fit in memory. A long list overwrites the old one as it grows, so
+// the segment's list counts as corrupt until Commit. A segment has one writer at a time, and no AppendAborted meanwhile.
+type AbortedWriter struct {
+	s    *Segment
+	txns txnList
+}
+
+// NewAbortedWriter begins an empty list.
+func NewAbortedWriter(s *Segment) *AbortedWriter { return &AbortedWriter{s: s} }
+
+// Add appends a transaction whose marker follows those of the others.
+func (w *AbortedWriter) Add(a AbortedTxn) {
+	s := w.s
+	w.txns.recent = append(w.txns.recent, a)
+	if !w.txns.spillDue(s) {
+		return
+	}
+
+	s.flush.Lock()
+	defer s.flush.Unlock()
+	s.mu.Lock()
+	s.txnsLost = true
+	s.mu.Unlock()
+
+	s.flushed.unpublished = nil
+	if !s.closed.Load() {
+		w.txns.spill(s)
+	}
 }
 
 // SetAborted replaces the list.
 func (s *Segment) SetAborted(txns []AbortedTxn) error {
+	w := AbortedWriter{s: s, txns: txnList{recent: slices.Clone(txns)}}
+	return w.Commit()
+}
+
+// Commit replaces the segment's list.
+func (w *AbortedWriter) Commit() error {
+	s, txns := w.s, w.txns
 	s.flush.Lock()
 	defer s.flush.Unlock()
 	if s.closed.Load() {
@@ -60,7 +156,7 @@ func (s *Segment) SetAborted(txns []AbortedTxn) error {
 	s.mu.Lock()
 	s.txnsLost = false
 	if sum := s.summary.Load(); sum == nil {
-		s.txns = slices.Clone(txns)
+		s.txns = txns
 		s.setFlushed(flushed{}) // the next flush writes the whole list
 		s.mu.Unlock()
 		if !s.sealed.Load() || !s.ready.Load() {
@@ -79,10 +175,13 @@ func (s *Segment) SetAborted(txns []AbortedTxn) error {
 }
 
 // rewriteTxns writes a sealed segment's .txnindex and the summary that vouches for it.
-func (s *Segment) rewriteTxns(txns []AbortedTxn) error {
+func (s *Segment) rewriteTxns(txns txnList) error {
 	sum := *s.summary.Load()
+	if txns.len() == 0 && sum.Txns.N == 0 {
+		return nil
+	}
 	var err error
-	if sum.Txns, err = writeTxns(indexFile{s: s, ext: extTxn}, txns); err != nil {
+	if sum.Txns, err = txns.write(indexFile{s: s, ext: extTxn}); err != nil {
 		return err
 	}
 	f, err := s.fs.OpenFile(s.path(extRaft), os.O_RDWR, 0)
@@ -100,6 +199,7 @@ func (s *Segment) rewriteTxns(txns []AbortedTxn) error {
 
 // dropTxns drops those whose markers were cut off; the caller holds mu.
 func (s *Segment) dropTxns(next kafkaproto.Offset) {
-	i := sort.Search(len(s.txns), func(i int) bool { return s.txns[i].LastOffset >= next })
-	s.txns = s.txns[:i:i]
+	if s.txns.truncate(s, next) != nil {
+		s.txnsLost = true
+	}
 }
