@@ -109,7 +109,10 @@ func TestReplayedProducerWithAFutureTimestampExpires(t *testing.T) {
 	}
 	write(0)
 	r.l.prod.state = producer.New(producer.Options{})
-	must(replayProducers(r.l.list.Local(), r.l.prod.state, 0, 1, 1, clock.Millis(testStart)))
+	replay := producerReplay{state: r.l.prod.state, to: 1, hw: 1, nowMs: clock.Millis(testStart)}
+	if err := replay.run(r.l.list.Local()); err != nil {
+		t.Fatal(err)
+	}
 	for i, want := range []int{1, 1, 1, 1, 0} {
 		if i == 2 { // A write begins the count again.
 			write(1)

@@ -63,6 +63,7 @@ func beginCheckpoint(l *Log) (*logCheckpoint, error) {
 	c.producers = l.takeSnapshotLocked(l.EndOffset())
 	l.prod.Unlock()
 	l.mu.Unlock()
+	c.producers = c.producers.encoded()
 
 	var err error
 	if c.indexes, err = segment.StageFlush(c.seg); c.indexes == nil {

@@ -64,8 +64,8 @@ func (l cleanerLog) Policy() cleaner.Policy {
 	}
 }
 
-func (l cleanerLog) AbortedIn(seg *segment.Segment) ([]segment.AbortedTxn, error) {
-	return l.abortedIn(seg)
+func (l cleanerLog) AbortedIn(segs []*segment.Segment, from, to kafkaproto.Offset) ([]segment.AbortedTxn, error) {
+	return abortedBetween(l.Log, segs, from, to)
 }
 
 func (l cleanerLog) Swap(group []*segment.Segment, out *segment.Segment) error {

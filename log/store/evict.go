@@ -184,7 +184,7 @@ func (l *Log) expireEvicted(nowMs int64) error {
 	if !started || !l.evicted() {
 		return nil
 	}
-	due := min(l.startDue(nowMs), l.mayExpire())
+	due := l.startAllowed(nowMs)
 	if due <= l.StartOffset() {
 		return nil
 	}
@@ -195,7 +195,7 @@ func (l *Log) expireEvicted(nowMs int64) error {
 // know, and 0 otherwise.
 func (l *Log) unsharedStart() kafkaproto.Offset {
 	g, start := l.raft.view.Load(), l.StartOffset()
-	if g.Remote.LocalStart != start || l.Remote().State == bucket.Tiered {
+	if start == 0 || g.Remote.LocalStart != start || l.Remote().State == bucket.Tiered {
 		return 0
 	}
 	for _, side := range g.Sides {

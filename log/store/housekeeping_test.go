@@ -337,7 +337,7 @@ func TestAbortedTransactionsSurviveAStopOnALowDisk(t *testing.T) {
 
 	r.open()
 	r.commit()
-	if aborted := must(r.logs[0].abortedIn(r.logs[0].mu.active)); len(aborted) != 2 {
+	if aborted := must(r.logs[0].mu.active.Aborted()); len(aborted) != 2 {
 		t.Errorf("the aborted transactions are %v, want two", aborted)
 	}
 }

@@ -303,13 +303,16 @@ func (l *Log) sealSegment(job sealJob) error {
 	if l.Offline() != nil {
 		return nil
 	}
+	if _, err := lastAbortedIn(l, job.seg); err != nil { // an interrupted repair would prevent the seal
+		return unlessGone(err)
+	}
 	if err := job.seg.Seal(); err != nil {
 		return unlessGone(err)
 	}
 	if err := l.flushIndexes(job.seg); err != nil {
 		return unlessGone(err)
 	}
-	if job.ours == nil {
+	if job.state == nil {
 		job.sidecar = l.snapshotNow()
 	}
 	l.writeSidecar(job.sidecar)

@@ -70,14 +70,23 @@ func clampCommit(g *journal.GroupState, commit, last uint64) uint64 {
 // Applied is what raft.Config.Applied must be: committed entries up to there need no second look.
 // It lies before the first configuration change that the stored configuration has not seen.
 func (s *RaftStorage) Applied() uint64 {
-	g := s.l.raft.view.Load()
-	return min(confAppliedTo(g), s.commit(g))
+	r := &s.l.raft
+	committed := r.commit.Load() // before the view, which then has these entries
+	g := r.view.Load()
+
+	applied := confAppliedAfter(g, r.applied.Load())
+	r.applied.Store(min(applied, committed))
+	return min(applied, s.commit(g))
 }
 
 // confAppliedTo is the index before the first configuration change that is not in the stored
 // configuration; the highest index when there is none.
-func confAppliedTo(g *journal.GroupState) uint64 {
-	for _, side := range g.Sides {
+func confAppliedTo(g *journal.GroupState) uint64 { return confAppliedAfter(g, 0) }
+
+// confAppliedAfter is confAppliedTo for a caller that knows the changes up to an index to be applied.
+func confAppliedAfter(g *journal.GroupState, index uint64) uint64 {
+	first := sort.Search(len(g.Sides), func(i int) bool { return g.Sides[i].Index > index })
+	for _, side := range g.Sides[first:] {
 		if side.Index > g.Conf.Index && (side.Kind == journal.SideConf || side.Kind == journal.SideConfV2) {
 			return side.Index - 1
 		}

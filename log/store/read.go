@@ -59,7 +59,7 @@ func retryRead[T any](l *Log, read func() (T, error)) (T, error) {
 			return result, nil
 		}
 		if corrupt, ok := errors.AsType[*segments.AbortedListError](err); ok && corrupt.Segment != rebuilt {
-			if err = l.rebuildAborted(corrupt.Segment); err == nil {
+			if err = repairAborted(l, corrupt.Segment); err == nil {
 				rebuilt = corrupt.Segment
 				continue
 			}
@@ -189,8 +189,9 @@ func (s TimeSearch) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
 // Producers lists the producers known, as DescribeProducers shows them.
 func (l *Log) Producers() []producer.Info {
 	l.prod.Lock()
-	defer l.prod.Unlock()
-	return l.prod.state.Producers()
+	state := l.prod.state.Clone()
+	l.prod.Unlock()
+	return state.Producers()
 }
 
 // CheckProducer tells what Append would have against a producer's batch, and changes nothing.

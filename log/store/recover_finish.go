@@ -12,7 +12,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
-	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
@@ -275,22 +274,13 @@ func (r *logRecovery) producers(start kafkaproto.Offset) error {
 		return err
 	}
 	l.hw.Store(max(l.hw.Load(), int64(min(state.Committed(), r.end))))
-	done, err := replayProducers(r.segs, state, from, r.end, l.HighWatermark(), l.store.steady.Millis())
-	if err != nil {
+	if err := r.replay(state, from, from == start && state.Len() == 0); err != nil {
 		return err
 	}
 	if from == r.end && from > start {
 		l.sidecarAt.Store(int64(r.end))
 	}
 	l.prod.state = state.Replaces(l.prod.state)
-	for _, c := range done {
-		if !c.Aborted || r.partial(findSegment(r.segs, c.LastOffset)) {
-			continue
-		}
-		if err := l.restoreAborted(abortedEntry(c)); err != nil {
-			return err
-		}
-	}
 	if err := r.aborted(from); err != nil {
 		return err
 	}
@@ -317,7 +307,7 @@ func (r *logRecovery) aborted(from kafkaproto.Offset) error {
 		to, recovered := r.txnsTo[seg]
 		var err error
 		if !segment.Cataloged(seg) { // otherwise its first reader checks the list
-			_, err = seg.Aborted()
+			_, err = segment.LastAborted(seg)
 		}
 		switch {
 		case kafkaproto.IsCorrupt(err), recovered && to < min(seg.NextOffset(), from), r.partial(seg),
@@ -331,12 +321,12 @@ func (r *logRecovery) aborted(from kafkaproto.Offset) error {
 		return err
 	}
 	for _, seg := range slices.Backward(r.segs) {
-		list, err := l.abortedIn(seg)
+		last, err := lastAbortedIn(l, seg)
 		if err != nil {
 			return err
 		}
-		if n := len(list); n > 0 {
-			l.lastAborted.Store(int64(list[n-1].LastOffset))
+		if last >= 0 {
+			l.lastAborted.Store(int64(last))
 			break
 		}
 	}
@@ -350,142 +340,33 @@ func (r *logRecovery) partial(seg *segment.Segment) bool {
 	return recovered && seg.Sealed() && to < seg.NextOffset()
 }
 
-// replayProducers feeds the batches of [from, to) to the state and returns the transactions that end below hw.
-// It commits batches below hw as it reads them, so that the state keeps no undo record for them.
-func replayProducers(segs []*segment.Segment, state *producer.State, from, to, hw kafkaproto.Offset,
-	nowMs int64) ([]producer.Completed, error) {
-	var done []producer.Completed
-	for _, seg := range segs {
-		if seg.NextOffset() <= from || seg.Size() == 0 {
-			continue
-		}
-		if seg.BaseOffset() >= to {
-			break
-		}
-		pos, err := seg.Lookup(from)
-		if err != nil {
-			return nil, err
-		}
-		_, err = seg.ScanHeaders(pos, func(h batch.Header, pos int64) error {
-			if h.BaseOffset >= to {
-				return errStop
-			}
-			if h.BaseOffset < from || !h.HasProducer() {
-				return nil
-			}
-			p, err := describe(seg, h, pos)
-			if err == nil {
-				state.Append(p, max(nowMs, h.MaxTimestamp)) // the clock may be behind at a start
-				done = append(done, state.Commit(min(hw, p.LastOffset()+1))...)
-			}
-			return cleaner.UnlessMalformed(err) // of an imported log: a marker that says nothing
-		})
-		if err != nil && !errors.Is(err, errStop) {
-			return nil, err
-		}
+// replay brings the state up to the log end, and adds the aborted transactions that it finds to their lists.
+func (r *logRecovery) replay(state *producer.State, from kafkaproto.Offset, noSnapshot bool) error {
+	l := r.l
+	replay := producerReplay{
+		state: state, from: from, to: r.end, hw: l.HighWatermark(), nowMs: l.store.steady.Millis(), aborted: r.restoreAborted,
 	}
-	return append(done, state.Commit(hw)...), nil
+	if noSnapshot { // The log may name far more producers than were ever known at once.
+		nowMs := max(l.store.nowMs(), min(replay.nowMs, l.mu.appendedMs))
+		replay.forget = func(before kafkaproto.Offset) { state.ExpireByTimestamp(nowMs, before) }
+	}
+	return replay.run(r.segs)
 }
 
-// describe is producer.Describe for a batch of which only the header was read; markers are read
-// whole.
-func describe(seg *segment.Segment, h batch.Header, pos int64) (producer.Batch, error) {
-	if h.IsControl() {
-		b, err := seg.ReadBatch(pos, nil)
-		if err != nil {
-			return producer.Batch{}, err
-		}
-		return producer.Describe(b)
-	}
-	return producer.Batch{
-		Producer: h.ProducerID, Epoch: h.ProducerEpoch, BaseSequence: h.BaseSequence,
-		BaseOffset:      h.BaseOffset,
-		LastOffsetDelta: h.LastOffsetDelta, MaxTimestamp: h.MaxTimestamp,
-		Transactional: h.IsTransactional(),
-	}, nil
-}
-
-func abortedEntry(c producer.Completed) segment.AbortedTxn {
-	return segment.AbortedTxn{
-		ProducerID: c.Producer, FirstOffset: c.FirstOffset, LastOffset: c.LastOffset,
-		LastStable: c.LastStable,
-	}
-}
-
-// restoreAborted puts an entry that replay found on the list of its segment, if it is not there.
-func (l *Log) restoreAborted(a segment.AbortedTxn) error {
-	seg := findSegment(l.list.Local(), a.LastOffset)
-	if seg == nil {
+// restoreAborted puts an entry that replay found on the list of its segment. A sealed segment that lacks it becomes partial.
+func (r *logRecovery) restoreAborted(a segment.AbortedTxn) error {
+	seg := findSegment(r.segs, a.LastOffset)
+	if seg == nil || r.partial(seg) {
 		return nil
 	}
 	if !seg.Sealed() {
 		return seg.AppendAborted(a)
 	}
-	list, err := seg.Aborted()
-	if kafkaproto.IsCorrupt(err) {
-		return l.rebuildAborted(seg)
-	}
-	if n := len(list); err != nil || n > 0 && list[n-1].LastOffset >= a.LastOffset {
-		return err
-	}
-	return l.setAborted(seg, append(list, a))
-}
 
-// setAborted replaces the list of a segment. That of a sealed one is durable when it returns: the
-// files that it had may vouch for a shorter list, and nothing writes them again before the next
-// sidecar, behind which the entries are not found any more.
-func (l *Log) setAborted(seg *segment.Segment, list []segment.AbortedTxn) error {
-	if err := seg.SetAborted(list); err != nil || !seg.Sealed() {
-		return err
-	}
-	return errors.Join(seg.SyncAll(), l.store.fs.SyncDir(l.dir))
-}
-
-// rebuildAborted makes lists again that are damaged, from the batches of the whole log.
-func (l *Log) rebuildAborted(segs ...*segment.Segment) error {
-	if len(segs) == 0 {
+	last, err := segment.LastAborted(seg)
+	if kafkaproto.IsCorrupt(err) || (err == nil && last < a.LastOffset) {
+		r.txnsTo[seg] = seg.BaseOffset()
 		return nil
 	}
-	l.prod.Lock()
-	defer l.prod.Unlock()
-	l.store.log.Warn("aborted transaction indexes are corrupt; rebuilding them from the log",
-		"partition", l.tp.String(), "segments", len(segs))
-	done, err := completedTxns(l.list.Local(), l.HighWatermark(), l.store.steady.Millis())
-	if err != nil {
-		return err
-	}
-	for _, seg := range segs {
-		if err := l.setAborted(seg, abortedOf(seg, done)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// completedTxns are the transactions that end below hw, as the batches tell: all that are there, since a log start in
-// the midst of a batch leaves the whole of it to be read.
-func completedTxns(segs []*segment.Segment, hw kafkaproto.Offset, nowMs int64) ([]producer.Completed, error) {
-	return replayProducers(segs, producer.New(producer.Options{}), segs[0].BaseOffset(), hw, hw, nowMs)
-}
-
-// abortedOf is the list of a segment: those with their marker in it.
-func abortedOf(seg *segment.Segment, done []producer.Completed) (list []segment.AbortedTxn) {
-	for _, c := range done {
-		if c.Aborted && c.LastOffset >= seg.BaseOffset() && c.LastOffset < seg.NextOffset() {
-			list = append(list, abortedEntry(c))
-		}
-	}
-	return list
-}
-
-// abortedIn gives the list of a segment, made again when it is damaged.
-func (l *Log) abortedIn(seg *segment.Segment) ([]segment.AbortedTxn, error) {
-	list, err := seg.Aborted()
-	if kafkaproto.IsCorrupt(err) {
-		if err := l.rebuildAborted(seg); err != nil {
-			return nil, err
-		}
-		return seg.Aborted()
-	}
-	return list, err
+	return err
 }

@@ -63,7 +63,7 @@ func (l *Log) remoteRecord() journal.Remote {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g, commit := l.committedLocked()
-	r, _ := g.RemoteAt(commit)
+	r, _ := l.remote.cursor.At(g, commit)
 	return r
 }
 

@@ -32,6 +32,8 @@ type raftState struct {
 	last   atomic.Uint64                      // index of the last entry written
 	commit atomic.Uint64                      // index of the last entry committed
 	ring   ring
+	// applied is where RaftStorage.Applied continues its search, because it is called for every message.
+	applied atomic.Uint64
 	// obsolete is a log start that the leader wants: the entry may not be written here yet.
 	obsolete atomic.Int64
 
@@ -189,6 +191,7 @@ func (l *Log) startReplicaLocked(conf pb.ConfState) (moved bool, err error) {
 		return moved, err
 	}
 	l.raft.commit.Store(commit)
+	l.raft.applied.Store(0)
 	if remote, start := g.RemoteAt(commit); l.setRemote(remote.Pointer) { // Raft does not apply these entries again
 		l.raiseStart(start)
 	}
@@ -339,7 +342,7 @@ func (l *Log) CommitEntries(index uint64, hw kafkaproto.Offset) {
 	}
 	l.raft.commit.Store(index)
 	l.Commit(hw)
-	remote, start := l.raft.view.Load().RemoteAt(index)
+	remote, start := l.remote.cursor.At(l.raft.view.Load(), index)
 	if l.raiseStart(start) {
 		l.tell(Event{Kind: StartMoved, Offset: start})
 		l.retainSoon()

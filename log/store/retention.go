@@ -39,7 +39,7 @@ func (l *Log) expire(nowMs int64) error {
 		return err
 	}
 	if l.raft.on.Load() {
-		if due := min(l.startDue(nowMs), l.mayExpire()); due > l.StartOffset() {
+		if due := l.startAllowed(nowMs); due > l.StartOffset() {
 			l.tell(Event{Kind: StartDue, Offset: due}) // the leader's engine proposes it (ruling 15)
 		} else if start := l.unsharedStart(); start > 0 {
 			l.tell(Event{Kind: StartDue, Offset: start})
@@ -85,11 +85,15 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 	infos := view.Infos(l.store.fs, appendedMs)
 	l.written.local.Limit(infos, retentionTimes(l.store, nowMs))
 	if !onlyLocal && (p.AgeMs > 0 || p.Bytes > 0) {
+		if l.remote.oldest.Load().retained(view, p, retentionTimes(l.store, nowMs)) {
+			return 0, 0
+		}
 		remote, err := l.remoteInfos(view, nowMs)
 		if err != nil {
 			return 0, 0 // a segment has just gone, or the next read reports the fault
 		}
 		infos = append(remote, infos...)
+		l.remote.oldest.Store(findOldestObject(view, remote, retention.Expired(infos, p, hw, nowMs)))
 	}
 	if n = retention.Expired(infos, p, hw, nowMs); n > 0 {
 		next = infos[n-1].Next
@@ -140,6 +144,14 @@ func (l *Log) startDue(nowMs int64) kafkaproto.Offset {
 	start := l.StartOffset()
 	_, due := l.expired(false, retention.Policy{Start: start, HeldFrom: math.MaxInt64}, nowMs)
 	return max(start, due)
+}
+
+// startAllowed is startDue within the holds. A log that is held at its start needs no manifest.
+func (l *Log) startAllowed(nowMs int64) kafkaproto.Offset {
+	if held := l.mayExpire(); held <= l.StartOffset() {
+		return held
+	}
+	return min(l.startDue(nowMs), l.mayExpire())
 }
 
 // deleteSegments removes the segments at the front that may go. The window and the log start are

@@ -22,12 +22,27 @@ const (
 	maxSidecar   = 1 << 30
 )
 
-// sidecar is the producer state at a log end, encoded.
+// sidecar is the producer state at a log end.
 type sidecar struct {
-	end   kafkaproto.Offset
-	ours  []byte
-	kafka []byte // nil when there is no producer
-	cuts  uint64 // truncations before it was taken
+	end      kafkaproto.Offset
+	state    *producer.State // a clone; nil in the zero sidecar
+	forKafka bool
+	cuts     uint64 // truncations before it was taken
+
+	ours, kafka []byte // see encoded
+}
+
+// encoded fills in the content of the files. That takes time for each producer, so the caller should not hold mu or prod.
+func (sc sidecar) encoded() sidecar {
+	if sc.ours != nil {
+		return sc
+	}
+
+	sc.ours = sc.state.Snapshot(sc.end)
+	if sc.forKafka {
+		sc.kafka = sc.state.WriteKafkaSnapshot()
+	}
+	return sc
 }
 
 func sidecarName(end kafkaproto.Offset, ext string) string {
@@ -45,22 +60,20 @@ func sidecarEnd(name, ext string) (kafkaproto.Offset, bool) {
 	return kafkaproto.Offset(n), err == nil && n >= 0
 }
 
-// takeSnapshotLocked encodes the producer state at the log's end. The caller holds mu and prod.
+// takeSnapshotLocked clones the producer state at the log's end. The caller holds mu and prod.
 func (l *Log) takeSnapshotLocked(end kafkaproto.Offset) sidecar {
-	sc := sidecar{end: end, ours: l.prod.state.Snapshot(end), cuts: l.raft.cuts}
-	if l.prod.state.Len() > 0 && l.raft.reserved <= end { // else it knows of batches that are not written yet
-		sc.kafka = l.prod.state.WriteKafkaSnapshot()
-	}
-	return sc
+	allWritten := l.raft.reserved <= end // Kafka's format cannot leave out the other batches
+	return sidecar{end: end, state: l.prod.state.Clone(), forKafka: allWritten && l.prod.state.Len() > 0, cuts: l.raft.cuts}
 }
 
 // writeSidecar writes both files, unsynced: one that is damaged is found out and the one before it,
 // and the log behind that, give the same state. Of a compacted log they are synced, as compaction
 // may have taken away what stands behind the older one. The caller holds dirMu.
 func (l *Log) writeSidecar(sc sidecar) {
-	if sc.ours == nil || sc.cuts != l.raft.cuts { // cuts change under dirMu
+	if sc.state == nil || sc.cuts != l.raft.cuts { // cuts change under dirMu
 		return
 	}
+	sc = sc.encoded()
 	if l.admit(savesTime, sc.diskBytes()) != nil {
 		return
 	}
@@ -76,7 +89,7 @@ func (l *Log) writeSidecar(sc sidecar) {
 
 // syncSidecar writes both files durably. errStop: the state is not to be had now.
 func (l *Log) syncSidecar(sc sidecar) error {
-	if sc.ours == nil || sc.cuts != l.raft.cuts {
+	if sc.state == nil || sc.cuts != l.raft.cuts {
 		return errStop
 	}
 	return l.putSidecar(l.store.fs, sc)
@@ -90,13 +103,14 @@ func unlessStopped(err error) error {
 	return err
 }
 
-// snapshotNow takes the snapshot at the log's end. The caller holds dirMu.
+// snapshotNow takes and encodes the snapshot at the log's end. The caller holds dirMu.
 func (l *Log) snapshotNow() sidecar {
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.prod.Lock()
-	defer l.prod.Unlock()
-	return l.takeSnapshotLocked(l.EndOffset())
+	sc := l.takeSnapshotLocked(l.EndOffset())
+	l.prod.Unlock()
+	l.mu.Unlock()
+	return sc.encoded()
 }
 
 func (l *Log) putSidecar(fsys vfs.FS, sc sidecar) error {
@@ -115,6 +129,7 @@ func (l *Log) putSidecar(fsys vfs.FS, sc sidecar) error {
 
 // storeSidecar writes our file through ours and Kafka's through kafkas, and removes older ones.
 func storeSidecar(l *Log, sc sidecar, ours, kafkas vfs.FS) error {
+	sc = sc.encoded()
 	if sc.kafka != nil {
 		err := vfs.WriteFileAtomic(kafkas, path.Join(l.dir, sidecarName(sc.end, snapshotExt)),
 			sc.kafka)
@@ -214,7 +229,7 @@ func (l *Log) replaceSidecars(end kafkaproto.Offset, sc sidecar) error {
 			if at <= end {
 				continue
 			}
-			if !written && sc.ours != nil {
+			if !written && sc.state != nil {
 				// A truncation must work on a full disk. Recovery then starts from an earlier sidecar.
 				if err := l.putSidecar(l.store.fs, sc); err != nil && !vfs.IsNoSpace(err) {
 					return err
@@ -337,8 +352,8 @@ func (l *Log) flushIndexes(seg *segment.Segment) error {
 	if err := seg.FlushIndexes(); err != nil {
 		return err
 	}
-	list, err := seg.Aborted()
-	if err != nil || len(list) == 0 {
+	last, err := segment.LastAborted(seg)
+	if err != nil || last < 0 {
 		return err
 	}
 	return errors.Join(seg.SyncAll(), l.store.fs.SyncDir(l.dir))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
-	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -223,9 +222,9 @@ func (l *Log) export() (*Export, error) {
 	if err != nil {
 		return nil, err
 	}
-	producers, err := l.producersAt(ref.Next)
-	if producers == nil || err != nil {
-		return nil, err
+	producers := l.producersAt(ref.Next)
+	if producers == nil {
+		return nil, nil
 	}
 	e := &Export{Snapshot: snap, l: l, Manifest: Manifest{
 		Index: snap.Metadata.Index, Term: snap.Metadata.Term, Next: ref.Next, LogStart: ref.LogStart,
@@ -279,23 +278,18 @@ func (l *Log) export() (*Export, error) {
 }
 
 // producersAt encodes the producer state as it was when the log ended at off; nil: more is committed.
-func (l *Log) producersAt(off kafkaproto.Offset) ([]byte, error) {
+func (l *Log) producersAt(off kafkaproto.Offset) []byte {
 	l.mu.Lock()
 	l.prod.Lock()
-	committed := l.prod.state.Committed()
-	b := l.prod.state.Snapshot(max(l.raft.reserved, l.EndOffset()))
+	state := l.prod.state.Clone()
 	l.prod.Unlock()
 	l.mu.Unlock()
-	if committed > off {
-		return nil, nil
-	}
-	state, _, err := producer.Load(b, producer.Options{MaxProducers: math.MaxInt32})
-	if err != nil {
-		return nil, fmt.Errorf("export producer state of %s: %w", l.tp, err)
+	if state.Committed() > off {
+		return nil
 	}
 	state.Truncate(off)
 	state.Commit(off)
-	return state.Snapshot(off), nil
+	return state.Snapshot(off)
 }
 
 // ReadAt reads bytes of Manifest.Segments[i], as io.ReaderAt does. segment.ErrGone: the log was deleted,

@@ -145,13 +145,7 @@ func (l *Log) takeSnapshotFiles(s *Staging, old []*segment.Segment) {
 	r.pos = l.store.journal.SyncedPos()
 	r.sidePos = r.pos
 
-	last := int64(-1)
-	for _, seg := range s.segs {
-		if list, err := seg.Aborted(); err == nil && len(list) > 0 {
-			last = int64(list[len(list)-1].LastOffset)
-		}
-	}
-	l.lastAborted.Store(last) // before readers may pass the transactions' ends
+	l.lastAborted.Store(int64(s.lastAborted)) // before readers may pass the transactions' ends
 	l.prod.Lock()
 	l.prod.state = s.state.Replaces(l.prod.state)
 	l.prod.state.SetOptions(l.config.Load().producerOptions())

@@ -25,9 +25,10 @@ type Staging struct {
 	sizes []int64
 	space claim
 	// What Finish has made: the segments, the last one empty, and the producer state.
-	segs  []*segment.Segment
-	state *producer.State
-	used  bool // InstallSnapshot has taken it over
+	segs        []*segment.Segment
+	state       *producer.State
+	lastAborted kafkaproto.Offset
+	used        bool // InstallSnapshot has taken it over
 }
 
 // Stage begins to collect the files of a snapshot. A log has one staging at a time, which ends with
@@ -239,22 +240,20 @@ func (s *Staging) addLists() error {
 			state.Committed(), s.m.Next)
 	}
 	s.state = state
-	if len(s.segs) == 0 {
-		return nil
-	}
-	done, err := completedTxns(s.segs, s.m.Next, l.store.steady.Millis())
-	if err != nil {
+	if err := listAborted(s.segs, s.segs, s.m.Next); err != nil {
 		return err
 	}
+
+	s.lastAborted = -1
 	for _, seg := range s.segs {
-		if list := abortedOf(seg, done); len(list) > 0 {
-			if err := seg.SetAborted(list); err != nil {
-				return err
-			}
-		}
 		if err := seg.Seal(); err != nil {
 			return err
 		}
+		last, err := segment.LastAborted(seg)
+		if err != nil {
+			return err
+		}
+		s.lastAborted = max(s.lastAborted, last)
 	}
 	return nil
 }

@@ -36,6 +36,8 @@ type remoteState struct {
 	marker    remoteMarker                   // guarded by the log's dirMu
 	pauses    atomic.Int32                   // of compaction
 	doubted   atomic.Bool                    // see DoubtRemote
+	cursor    journal.RemoteCursor           // follows the commit index
+	oldest    atomic.Pointer[oldestObject]
 
 	mu        sync.Mutex // orders the calls of OnRemote
 	announced bucket.Pointer
@@ -155,7 +157,8 @@ func (l *Log) remoteEntry(term uint64, p bucket.Pointer) (moved bool, err error)
 		return false, err
 	}
 	g, _ := l.store.journal.Group(l.id)
-	moved = l.raiseStart(logStartAt(g, l.mu.lastIndex))
+	_, start := l.remote.cursor.At(g, l.mu.lastIndex)
+	moved = l.raiseStart(start)
 	l.setRemote(p)
 	return moved, nil
 }

@@ -84,6 +84,36 @@ func ChooseUpload(l *Log, from, limit kafkaproto.Offset, maxBytes int64, crossin
 	return u, nil
 }
 
+// uploadAborted is the number of aborted transactions after which an upload ends early, because the writer and the
+// readers of an object hold all of them in memory. They take 1 MiB.
+const uploadAborted = 1 << 15
+
+// abortCounter estimates the aborted transactions of an upload. A header does not show a marker's kind, so it
+// consults the lists after every few thousand markers.
+type abortCounter struct {
+	countedTo        kafkaproto.Offset
+	markers, aborted int
+}
+
+// add returns errStop once the upload has enough.
+func (c *abortCounter) add(l *Log, h batch.Header) error {
+	if !h.IsControl() {
+		return nil
+	}
+	c.markers++
+	if c.markers%(uploadAborted/8) != 0 {
+		return nil
+	}
+
+	list, err := abortedBetween(l, l.list.Local(), c.countedTo, h.NextOffset())
+	c.countedTo = h.NextOffset()
+	c.aborted += len(list)
+	if err == nil && c.aborted >= uploadAborted {
+		return errStop
+	}
+	return err
+}
+
 // choose finds the end of the range, and updates the transactions that are open there.
 func (u *Upload) choose(limit kafkaproto.Offset, maxBytes int64, open map[kafkaproto.ProducerID]bucket.Crossing, visit func(batch.Header)) error {
 	segs := u.l.list.Local()
@@ -91,6 +121,7 @@ func (u *Upload) choose(limit kafkaproto.Offset, maxBytes int64, open map[kafkap
 	if at < 0 {
 		return segment.ErrGone
 	}
+	aborts := abortCounter{countedTo: u.Base}
 	for _, seg := range segs[at:] {
 		if u.Next = max(u.Next, min(seg.BaseOffset(), limit)); u.Next >= limit { // over a gap that compaction left
 			return nil
@@ -118,7 +149,7 @@ func (u *Upload) choose(limit kafkaproto.Offset, maxBytes int64, open map[kafkap
 			if u.Next == limit { // a truncation may be removing what follows
 				return errStop
 			}
-			return nil
+			return aborts.add(u.l, h)
 		})
 		if part.to > part.from {
 			u.parts = append(u.parts, part)
@@ -137,26 +168,15 @@ func (u *Upload) listAborted(open map[kafkaproto.ProducerID]bucket.Crossing) err
 	if at < 0 {
 		return segment.ErrGone
 	}
-	for _, seg := range segs[at:] {
-		if int64(max(seg.BaseOffset(), u.Base)) > u.l.lastAborted.Load() {
-			break
-		}
-		list, err := u.l.abortedIn(seg)
-		if err != nil {
-			return err
-		}
-		for _, a := range list {
-			if a.LastOffset < u.Base || a.FirstOffset >= u.Next {
-				continue
-			}
-			u.Aborted = append(u.Aborted, a)
-			if c, ok := open[a.ProducerID]; ok && a.LastOffset >= u.Next {
-				c.Committed = false
-				open[a.ProducerID] = c
-			}
+	var err error
+	u.Aborted, err = abortedBetween(u.l, segs, u.Base, u.Next)
+	for _, a := range u.Aborted {
+		if c, ok := open[a.ProducerID]; ok && a.LastOffset >= u.Next {
+			c.Committed = false
+			open[a.ProducerID] = c
 		}
 	}
-	return nil
+	return err
 }
 
 // markWhole finds the committed transactions among the open ones whose next batch is their marker.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/segment"
 )
 
 // TestUnreadableMarker: a control batch that says nothing is kept and ends no transaction; with it a
@@ -16,7 +17,7 @@ func TestUnreadableMarker(t *testing.T) {
 	marker := batch.Control(batch.Commit, 1, 7, 0, 1)
 	p := &pass{c: &Cleaner{}, keys: newOffsetMap(1000, 10), last: -1, end: 10}
 	p.limited = func(horizon int64, has bool) (int64, bool) { return horizon, has }
-	p.txns.begin(nil)
+	p.txns.begin(func(_, _ kafkaproto.Offset) ([]segment.AbortedTxn, error) { return nil, nil })
 	bad := append(marker[:batch.HeaderSize], 12, 0, 0, 0, 2, 9, 1, 0)
 	binary.BigEndian.PutUint32(bad[8:], uint32(len(bad)-12))
 	binary.BigEndian.PutUint32(bad[17:], crc32.Checksum(bad[21:], crc32.MakeTable(crc32.Castagnoli)))

@@ -34,8 +34,8 @@ type Log interface {
 	StableEnd() kafkaproto.Offset
 	// SegmentList ends with the active segment.
 	SegmentList() []*segment.Segment
-	// AbortedIn lists the aborted transactions whose markers are in the segment.
-	AbortedIn(*segment.Segment) ([]segment.AbortedTxn, error)
+	// AbortedIn lists the aborted transactions of the segments that end at or after from and begin before to.
+	AbortedIn(segs []*segment.Segment, from, to kafkaproto.Offset) ([]segment.AbortedTxn, error)
 	// ReadFailed takes the log offline if the error is corruption.
 	ReadFailed(error) error
 

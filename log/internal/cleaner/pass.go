@@ -3,6 +3,7 @@ package cleaner
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -104,10 +105,7 @@ func (p *pass) countClean() (records int64, err error) {
 
 // fillMap reads the keys of the dirty part. When the map is full the pass ends there.
 func (p *pass) fillMap() error {
-	txns, err := p.abortedTxns()
-	if err != nil {
-		return err
-	}
+	txns := p.abortedTxns()
 	p.txns.begin(txns)
 	full := false
 	for _, seg := range p.segs {
@@ -143,9 +141,12 @@ func (p *pass) fillMap() error {
 	return nil
 }
 
-// take pays for the reading of a batch, and verifies it: damage must not be copied.
+// take pays for the reading of a batch, and verifies it: damage must not be copied. It also loads the batch's transaction.
 func (p *pass) take(b batch.Batch) error {
 	if err := b.VerifyCRC(); err != nil {
+		return err
+	}
+	if err := p.txns.load(b); err != nil {
 		return err
 	}
 	return p.c.pace.Take(len(b))
@@ -188,22 +189,14 @@ func (p *pass) keepLast() {
 	}
 }
 
-// abortedTxns lists the aborted transactions with data in the pass, by first offset.
-func (p *pass) abortedTxns() ([]segment.AbortedTxn, error) {
-	var out []segment.AbortedTxn
-	for _, seg := range p.log.SegmentList() {
-		list, err := p.log.AbortedIn(seg)
-		if err != nil {
-			return nil, err
-		}
-		for _, a := range list {
-			if a.FirstOffset < p.end {
-				out = append(out, a)
-			}
-		}
+// abortedTxns returns the source of the aborted transactions with data in the pass. It reads the present segments, so
+// the pass fails if one that it still needs leaves the log.
+func (p *pass) abortedTxns() abortedSource {
+	segs, end := p.log.SegmentList(), p.end
+	return func(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error) {
+		list, err := p.log.AbortedIn(segs, from, to)
+		return slices.DeleteFunc(list, func(a segment.AbortedTxn) bool { return a.FirstOffset >= end }), err
 	}
-	sort.SliceStable(out, func(i, j int) bool { return out[i].FirstOffset < out[j].FirstOffset })
-	return out, nil
 }
 
 // cleanGroup writes one segment in the place of a run of segments.

@@ -1,15 +1,26 @@
 package cleaner
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
+// abortedWindow is the number of offsets whose aborted transactions a walk holds in memory.
+const abortedWindow = 1 << 14
+
+// abortedSource lists the aborted transactions that end at or after from and begin before to.
+type abortedSource func(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error)
+
 // cleanTxns follows the transactions while the cleaner walks a log from its start: Kafka's
 // CleanedTransactionMetadata. Data of aborted ones goes at once; a marker goes, after its delete
 // horizon, when no data of its transaction is left.
 type cleanTxns struct {
+	source    abortedSource
+	loadedTo  kafkaproto.Offset
 	coming    []segment.AbortedTxn // by first offset
 	aborted   map[kafkaproto.ProducerID]*abortedTxn
 	committed map[kafkaproto.ProducerID]bool // of which data was seen
@@ -21,10 +32,30 @@ type abortedTxn struct {
 }
 
 // begin starts a walk.
-func (t *cleanTxns) begin(aborted []segment.AbortedTxn) {
-	t.coming = aborted
+func (t *cleanTxns) begin(source abortedSource) {
+	*t = cleanTxns{source: source}
 	t.aborted = make(map[kafkaproto.ProducerID]*abortedTxn)
 	t.committed = make(map[kafkaproto.ProducerID]bool)
+}
+
+// load must precede data or marker for each batch.
+func (t *cleanTxns) load(b batch.Batch) error {
+	off := b.LastOffset()
+	if off < t.loadedTo || (!b.IsTransactional() && !b.IsControl()) {
+		return nil
+	}
+
+	list, err := t.source(off, off+abortedWindow)
+	if err != nil {
+		return err
+	}
+	t.loadedTo = off + abortedWindow
+	t.coming = slices.DeleteFunc(list, func(a segment.AbortedTxn) bool {
+		open := t.aborted[a.ProducerID] // since an earlier window, which may have seen its data
+		return open != nil && open.LastOffset == a.LastOffset
+	})
+	slices.SortStableFunc(t.coming, func(a, b segment.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	return nil
 }
 
 func (t *cleanTxns) upTo(off kafkaproto.Offset) {

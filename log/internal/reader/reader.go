@@ -83,19 +83,11 @@ func (r Reader) Aborted(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error
 		return nil, kafkaproto.Faultf(kerr.OffsetOutOfRange, "offset %d was deleted during the read", from)
 	}
 	for i := max(v.Find(from), 0); i < v.Len() && !complete; i++ {
-		list, err := v.At(i).Aborted()
-		if err != nil {
+		var list []segment.AbortedTxn
+		if list, complete, err = segments.AbortedBetween(v.Local()[i], from, to); err != nil {
 			return nil, err
 		}
-		for _, a := range list {
-			if a.LastOffset >= from && a.FirstOffset < to {
-				out = append(out, a)
-			}
-			if a.LastStable >= to { // every later transaction begins after the range
-				complete = true
-				break
-			}
-		}
+		out = append(out, list...)
 	}
 	slices.SortFunc(out, func(a, b segment.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	if v.IsRemote(from) {

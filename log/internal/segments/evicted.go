@@ -133,6 +133,14 @@ func (v *View) RemoteInfos() (infos []Info, pending *segment.PendingError) {
 	return infos, pending
 }
 
+// RemoteTotal describes all objects together, those that are also local included. It starts no load.
+func (v *View) RemoteTotal() Info {
+	if v.remote == nil || v.remote.remote == nil {
+		return Info{}
+	}
+	return v.remote.remote.Info()
+}
+
 // NewestAround is Remote.NewestAround for an offset below the local segments, or -1.
 func (v *View) NewestAround(off kafkaproto.Offset) int64 {
 	if !v.IsRemote(off) || v.remote.remote == nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path"
 	"sync/atomic"
 
@@ -78,11 +79,17 @@ func (s *local) ScanHeaders(_ func(Info) bool, visit func(batch.Header, int64) e
 }
 
 func (s *local) Aborted() ([]segment.AbortedTxn, error) {
-	list, err := s.seg.Aborted()
-	if kafkaproto.IsCorrupt(err) {
-		return nil, &AbortedListError{Segment: s.seg, Err: err}
-	}
+	list, _, err := AbortedBetween(s.seg, 0, math.MaxInt64)
 	return list, err
+}
+
+// AbortedBetween is segment.AbortedBetween, with an *AbortedListError for a corrupt list.
+func AbortedBetween(seg *segment.Segment, from, to kafkaproto.Offset) ([]segment.AbortedTxn, bool, error) {
+	list, complete, err := segment.AbortedBetween(seg, from, to)
+	if kafkaproto.IsCorrupt(err) {
+		err = &AbortedListError{Segment: seg, Err: err}
+	}
+	return list, complete, err
 }
 
 func (s *local) Records() lookup.Segment { return (*localRecords)(s) }

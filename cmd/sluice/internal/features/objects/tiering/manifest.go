@@ -11,6 +11,9 @@ import (
 // maxMerged bounds the objects of one merge, so that a short upload interval does not inflate the manifest.
 const maxMerged = 500
 
+// maxMergedTables bounds the tables of one merge, which it holds in memory. Only aborted transactions make them this large.
+const maxMergedTables = 2 << 20
+
 // upload is a range of offsets whose objects are in the bucket.
 type upload struct {
 	objects []bucket.Object
@@ -97,9 +100,12 @@ func (m *machine) mergeable(f *facts, objects []bucket.Object) (run []bucket.Obj
 	bad := m.inventory.badNames()
 	for len(objects) > 1 {
 		n, bytes, closesMs := 0, int64(0), objects[0].FirstWrittenMs+f.mergeSpan.Milliseconds()
+		var tables int64
 		for _, o := range objects[:min(len(objects), maxMerged)] {
 			bytes += o.Bytes
-			if o.Bytes > f.objectBytes/2 || bytes > f.objectBytes || o.FirstWrittenMs >= closesMs || bad[o.Name] {
+			tables += o.TableBytes
+			tooLarge := o.Bytes > f.objectBytes/2 || bytes > f.objectBytes || tables > maxMergedTables
+			if tooLarge || o.FirstWrittenMs >= closesMs || bad[o.Name] {
 				break
 			}
 			n++
