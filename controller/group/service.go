@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // OffsetsTopic is the internal topic that holds groups and offsets, by Kafka's name.
@@ -132,7 +133,7 @@ func New(o Options) *Service {
 			m.checkTopics = func() { s.sweep(partition, m) }
 			return m
 		},
-		CommitTimeout: time.Duration(o.Config.CommitTimeoutMs) * time.Millisecond,
+		CommitTimeout: units.Duration(o.Config.CommitTimeoutMs, time.Millisecond),
 	})
 	s.rt, s.counters = rt, &rt.Counters
 	s.home = coord.NewHome(coord.HomeOptions{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // Request is one decoded request on its way to its answer.
@@ -183,4 +184,4 @@ func withoutRepeats[T any, K comparable](list []T, key func(*T) K) []T {
 	return kept
 }
 
-func millis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }
+func millis(ms int32) time.Duration { return units.Duration(ms, time.Millisecond) }
