@@ -63,7 +63,12 @@ func (s *Server) relay(w http.ResponseWriter, r *http.Request, h relayed) {
 	httpbudget.LimitBody(w, r, bodyMost)
 	var answer any
 	var err error
-	if overQuota := c.withinQuota(ctx, func() { answer, err = h(r, c) }); overQuota != nil {
+	overQuota := c.withinQuota(ctx, func() {
+		if err = c.broker.Txns.ConfirmStateTopic(ctx); err == nil {
+			answer, err = h(r, c)
+		}
+	})
+	if overQuota != nil {
 		err = overQuota
 	}
 	if errors.As(err, new(incompleteError)) {
