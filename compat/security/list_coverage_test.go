@@ -18,10 +18,10 @@ import (
 )
 
 // startShards starts three brokers with a group and a transactional id in each of three shards.
-func startShards(t *testing.T, replicas string) *site.Site {
-	s := site.Start(t, 3, "sluice.balancer.enable=false", "share.coordinator.state.topic.num.partitions=1",
+func startShards(t *testing.T, replicas string, settings ...string) *site.Site {
+	s := site.Start(t, 3, append(settings, "sluice.balancer.enable=false", "share.coordinator.state.topic.num.partitions=1",
 		"offsets.topic.num.partitions=3", "offsets.topic.replication.factor="+replicas, "transaction.state.log.min.isr=1",
-		"transaction.state.log.num.partitions=3", "transaction.state.log.replication.factor="+replicas)
+		"transaction.state.log.num.partitions=3", "transaction.state.log.replication.factor="+replicas)...)
 	s.Sluice("topic create -p 1 events")
 	s.Sluice("produce events", "first")
 	for _, name := range list("a b c") {
@@ -112,5 +112,52 @@ func TestIsolatedCoordinatorCoversNoShard(t *testing.T) {
 				t.Errorf("%s: %+v", line, r)
 			}
 		}
+	})
+}
+
+func TestOutdatedBrokerDeniesNoTransaction(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const prepared = "/api/v1/transactions?state=prepared"
+		s := site.Start(t, 3, "transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=1",
+			"transaction.state.log.min.isr=1")
+		web := httpOf(t, s.Brokers[2])
+		web.expect(prepared, http.StatusOK, "[]")
+
+		heal := bubble.Cut(s.Brokers[2], s.Brokers[:2]...)
+		time.Sleep(15 * time.Second)
+		_, _, err := site.Of(t, s.Brokers[:2]...).Connect(kgo.TransactionalID("first")).ProducerID(t.Context())
+		s.Must(err)
+
+		outdated := site.Of(t, s.Brokers[2])
+		outdated.Timeout = 0
+		if r := outdated.Try("txn list -o name"); r.Status == 0 && r.Stdout != "first\n" {
+			t.Errorf("a successful list is incomplete: %+v", r)
+		}
+		web.expect(prepared, http.StatusServiceUnavailable, "__transaction_state")
+		web.expect("/api/v1/transactions/first", http.StatusServiceUnavailable, "__transaction_state")
+
+		heal()
+		web.await("/api/v1/transactions", http.StatusOK, "first")
+	})
+}
+
+func TestMirrorKeepsTheACLsOfAnUnavailableShard(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		acls := list("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer super.users=User:ANONYMOUS")
+		source := startShards(t, "1", append(acls, strings.TrimSpace(peerSecretSetting(t)))...)
+		source.Sluice("topic create orders -p 1 -r 3")
+		source.Sluice("acl create --principal app --operation describe --group * --transactional-id *")
+
+		standby := site.Start(t, 1, acls...)
+		standby.Sluice("mirror create m --acls --topics orders --from " + source.Servers())
+		copied := func() int { return strings.Count(standby.Try("acl list").Stdout, "User:app") }
+		site.Poll(t, "an ACL for each group and id", func() bool { return copied() == 6 })
+
+		source.Stop(3)
+		time.Sleep(30 * time.Second) // It leaves the metadata, so no request fails.
+		if n := copied(); n != 6 {
+			t.Errorf("%d of 6 ACLs are left", n)
+		}
+		standby.Await("ACLs are not copied.*no coordinator", "mirror status m")
 	})
 }

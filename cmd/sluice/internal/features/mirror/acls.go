@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
@@ -164,14 +165,11 @@ func (s source) acls(ctx context.Context) (all []acl.Binding, err error) {
 
 // groupIDs returns the groups that the mirror's login sees.
 func (s source) groupIDs(ctx context.Context) (ids []string, err error) {
-	resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	for _, g := range resp.Groups {
+	groups, err := coverage.Groups(ctx, s.Client)
+	for _, g := range groups {
 		ids = append(ids, g.Group)
 	}
-	return ids, kerr.ErrorForCode(resp.ErrorCode)
+	return ids, err
 }
 
 // transactionalIDs returns the ids that the mirror's login sees. Kafka before 3.0 cannot list them.
@@ -180,14 +178,7 @@ func (s source) transactionalIDs(ctx context.Context) (ids []string, err error) 
 	if _, lists := offered[kmsg.ListTransactions]; !lists {
 		return nil, err
 	}
-	resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range resp.TransactionStates {
-		ids = append(ids, t.TransactionalID)
-	}
-	return ids, kerr.ErrorForCode(resp.ErrorCode)
+	return coverage.TransactionalIDs(ctx, s.Client)
 }
 
 func (r *runner) copiesWideACLs() bool {
