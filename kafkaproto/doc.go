@@ -4,11 +4,13 @@
 //	kafkaproto           ids, error classes
 //	kafkaproto/ask       FindRecords and its client: lookup by key, id or offset
 //	kafkaproto/batch     record batch v2: view, check, patch, build, compress
+//	kafkaproto/capacity  how full the limits are that fill over time
 //	kafkaproto/clock     time as an interface
 //	kafkaproto/coverage  checks that a list of groups or transactions is complete
 //	kafkaproto/feature   the feature level, which gates disk and peer formats
 //	kafkaproto/history   stored positions in a log that may have lost records
 //	kafkaproto/isolate   whole brokers in virtual time, for tests
+//	kafkaproto/jobs      failures and retries of background jobs
 //	kafkaproto/memory    the memory budget for decoding and decompression
 //	kafkaproto/mirrors   the Mirrors API and its client
 //	kafkaproto/network   lets a test replace TCP

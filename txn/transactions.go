@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/txn/coordinator"
 	"github.com/sluicelog/sluice/txn/enlist"
@@ -45,6 +46,8 @@ type Options struct {
 	TimedOut   func(id string, timeoutMs int32)
 	// Ask, if set, replaces the blocking call to another broker. It calls done once, after it has returned.
 	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Transactions are the parts of a broker that only transactions need.
@@ -67,7 +70,7 @@ func Open(o Options) *Transactions {
 		Refresh:  o.Controller.Refresh,
 	})
 	t.Service = coordinator.New(coordinator.Options{
-		Clock: o.Clock, Logger: o.Logger, Config: coordinator.Config{
+		Clock: o.Clock, Logger: o.Logger, Jobs: o.Jobs, Config: coordinator.Config{
 			IDExpiry: o.Config.Txn.IDExpiry.Milliseconds(), TwoPhase: o.Config.Txn.TwoPhase, PurgeUsers: o.PurgeUsers, User: o.User, TimedOut: o.TimedOut,
 			Relaxed: func(tp kafkaproto.TopicPartition) bool {
 				p := o.Engine.Get(tp.Topic, tp.Partition)

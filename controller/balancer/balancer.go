@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/liveness"
@@ -56,6 +57,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Manual runs the balancer in the callbacks of Clock, without goroutines. It is for simulations.
 	Manual bool
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Balancer looks after the cluster while this broker is the active controller, and tells the one that is
@@ -145,16 +148,19 @@ func (b *Balancer) leader(id kafkaproto.PartitionID) kafkaproto.NodeID {
 // done takes the answer to a command. What was refused is decided anew.
 func (b *Balancer) done(res meta.Result, err error) {
 	b.asked.Add(-1)
+	failure := err
 	if err != nil {
 		b.log.Info("the balancer failed to apply a metadata change", "error", err)
 	}
 	if res, ok := res.(meta.PartitionsReassigned); ok {
 		for _, p := range res.Partitions {
 			if p.Err != nil {
+				failure = p.Err
 				b.log.Info("the balancer failed to reassign a partition", "partition", fmt.Sprint(p.Topic, "-", p.Partition), "error", p.Err)
 			}
 		}
 	}
+	b.o.Jobs.Report(jobs.Job{Name: "balancing"}, failure)
 }
 
 // tellWithin bounds how long a report may take.

@@ -82,6 +82,9 @@ func (s *shard[In, Out]) appendSome(entries []Entry) (int, error) {
 	if base := end - kafkaproto.Offset(n); base != s.end {
 		return 0, s.behind(base)
 	}
+	if s.failures > 0 {
+		s.report(writeJob, nil)
+	}
 	s.end, s.failures = end, 0
 	s.r.Counters.Batches.Add(1)
 	s.r.Counters.Records.Add(int64(n))
@@ -227,6 +230,7 @@ func (s *shard[In, Out]) commitMoved(lost error) {
 // dropped unloads the shard: its machine is ahead of the log. It is loaded again after a while.
 func (s *shard[In, Out]) dropped(cause error) {
 	s.r.Counters.Drops.Add(1)
+	s.report(writeJob, cause)
 	if s.loud() {
 		s.r.log.Warn("coordinator write failed; the partition's state is unloaded and clients will retry", "partition", s.n, "end", int64(s.end),
 			"in_a_row", s.failures+1, "error", cause)

@@ -2,11 +2,13 @@ package coord
 
 import (
 	"fmt"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 )
 
 // load is a replay in progress.
@@ -84,13 +86,25 @@ func (s *shard[In, Out]) loadSlice() {
 	}
 	s.end, s.state = max(s.load.pos, s.load.target), active
 	s.load = load{}
+	s.report(loadJob, nil)
 	s.r.Counters.Loads.Add(1)
 	s.r.Counters.Loaded.Add(1)
 	s.r.Counters.LoadMs.Store(max(took, s.r.Counters.LoadMs.Load()))
 	s.machine.Loaded(now)
 }
 
+// The jobs of a shard. Its writes include the expirations.
+const (
+	loadJob  = "coordinator_load"
+	writeJob = "coordinator_write"
+)
+
+func (s *shard[In, Out]) report(job string, err error) {
+	s.r.o.Jobs.Report(jobs.Job{Name: s.r.o.Name + "_" + job, Item: strconv.Itoa(int(s.n))}, err)
+}
+
 func (s *shard[In, Out]) loadFailed(err error) {
+	s.report(loadJob, err)
 	if s.loud() {
 		s.r.log.Error("failed to load a coordinator partition; its coordinator is unavailable until a retry succeeds",
 			"partition", s.n, "offset", int64(s.load.pos), "in_a_row", s.failures+1, "error", err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 )
 
 // Options is what a runtime is made of.
@@ -40,6 +41,8 @@ type Options[In, Out any] struct {
 	LoadBytes int
 	// WaitForLoad makes inputs wait for a shard that is loading, or whose leader is not ready yet; see parked.go.
 	WaitForLoad bool
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 func (o *Options[In, Out]) setDefaults() {
@@ -174,6 +177,8 @@ func (r *Runtime[In, Out]) Unload(partition int32, err error) {
 		s.control(func() {
 			s.unloading.Add(-1)
 			s.wanted = false
+			s.report(loadJob, nil)
+			s.report(writeJob, nil)
 			r.unreadable.set(partition, nil)
 			s.drop(err)
 			s.rejectParked(len(s.parked), err)

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
@@ -94,6 +95,8 @@ type Options struct {
 	Random io.Reader
 	// Workers run the shards; 0 runs them, and EnsureTopic, on the caller.
 	Workers int
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Service is the group coordinator as the API handlers see it. Every method answers through its
@@ -125,7 +128,7 @@ func New(o Options) *Service {
 	s := &Service{o: o, log: o.Logger.With("component", "group")}
 	s.cluster = clusterOf(&s.o)
 	rt := coord.New(coord.Options[input, any]{
-		Clock: o.Clock, Logger: s.log, Name: "group", Workers: o.Workers, Open: o.Open, WaitForLoad: true,
+		Clock: o.Clock, Logger: s.log, Name: "group", Workers: o.Workers, Open: o.Open, WaitForLoad: true, Jobs: o.Jobs,
 		NewMachine: func(partition int32) coord.Machine[input, any] {
 			m := newMachine(o.Config, s.cluster)
 			m.made, m.env.Charges.Ledger = s.Moment(), &s.ledger
@@ -246,3 +249,6 @@ func (s *Service) TopicDeleted(name string, id kafkaproto.TopicID) {
 		},
 	})
 }
+
+// Ledger returns what the users are charged on this coordinator.
+func (s *Service) Ledger() *usage.Ledger { return &s.ledger }

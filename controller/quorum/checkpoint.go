@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/gate"
 )
 
@@ -16,6 +17,9 @@ type snapshotState struct {
 	since   time.Time   // when the oldest record behind it came; zero: none
 	timer   clock.Timer
 	writing chan written // nil: none
+
+	failed  bool          // the last one, which is repeated at retryAt
+	retryAt time.Duration // monotonic
 }
 
 // written is the outcome of writing a snapshot.
@@ -46,7 +50,16 @@ func (c *Controller) maybeSnapshot() {
 		c.snapshotWritten(w)
 	default:
 	}
-	if s.writing != nil || c.failed != nil || c.current.Version() == s.version {
+	if s.writing != nil || c.failed != nil {
+		return
+	}
+	if s.failed {
+		if c.o.Clock.Steady() >= s.retryAt {
+			c.beginSnapshot(c.current)
+		}
+		return
+	}
+	if c.current.Version() == s.version {
 		return
 	}
 	m := c.o.Config.Broker().Metadata
@@ -110,9 +123,12 @@ func (c *Controller) forget(newest snapshotID, older *snapshotID) error {
 }
 
 func (c *Controller) snapshotWritten(w written) {
+	backoff := c.o.Store.Jobs().Report(jobs.Job{Name: "metadata_snapshot"}, w.err)
+	c.snap.failed = w.err != nil
 	if w.err != nil {
-		// The next one is tried when as much has come again: the log itself holds everything.
-		c.logger.Warn("failed to write a metadata snapshot; the log is kept until a later snapshot succeeds", "error", w.err)
+		c.snap.retryAt = c.o.Clock.Steady() + backoff
+		c.snap.arm(c, backoff)
+		c.logger.Warn("failed to write a metadata snapshot; the log is kept until a retry succeeds", "error", w.err)
 		return
 	}
 	c.logger.Info("metadata snapshot written", "file", w.id.file())

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -219,6 +220,7 @@ func (r *replicated) fetched(img *meta.Image, id snapshotID, err error) {
 	if r.core.failed != nil {
 		return
 	}
+	r.c.o.Store.Jobs().Report(jobs.Job{Name: "snapshot_transfer"}, err)
 	if err != nil {
 		r.c.logger.Warn("failed to fetch a metadata snapshot from a peer; retrying", "error", err)
 		r.fetchAt = r.c.o.Clock.Now().Add(fetchPause)
@@ -231,6 +233,7 @@ func (r *replicated) fetched(img *meta.Image, id snapshotID, err error) {
 	r.c.logger.Info("loaded a metadata snapshot from a peer", "version", img.Version())
 	r.epoch = id.epoch
 	r.c.snap.last, r.c.snap.version, r.c.snap.bytes = &id, img.Version(), 0
+	r.c.snap.failed = false
 	r.advance(img, nil)
 }
 

@@ -29,7 +29,7 @@ func newCoordinator(s *Service) *coordinator {
 		s: s,
 		shards: coord.New(coord.Options[state.Request, state.Response]{
 			Clock: s.o.Clock, Logger: s.log, Name: "share", Workers: s.o.Workers, Open: s.o.Open, CommitTimeout: s.writeTimeout(),
-			NewMachine: func(int32) stateMachine { return state.NewMachine() },
+			NewMachine: func(int32) stateMachine { return state.NewMachine() }, Jobs: s.o.Jobs,
 		}),
 		home: coord.NewHome(coord.HomeOptions{
 			Topic: meta.ShareGroupState, Ensure: s.o.EnsureTopic, Inline: s.o.Workers == 0, Logger: s.log,

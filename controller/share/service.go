@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/route"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -64,6 +65,8 @@ type Options struct {
 	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 	// Workers run the coordinator's shards. With 0 the service starts no goroutines at all.
 	Workers int
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Service is a broker's share partition leader and share coordinator. A method with a done function calls it exactly

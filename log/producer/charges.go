@@ -33,7 +33,8 @@ var (
 // userBytes is what one user's producers take in the process. It needs no lock, because any write may pack a producer.
 type userBytes struct {
 	atomic.Int64
-	name string
+	name    string
+	limited bool // at its last new producer; byUser guards it
 }
 
 // account is what one user's producers take in a State.
@@ -97,6 +98,7 @@ func (c *charges) admitBytes(id kafkaproto.ProducerID, from Payer) error {
 	byUser.Lock()
 	sum := cmp.Or(byUser.bytes[user], &userBytes{name: user})
 	byUser.bytes[user] = sum
+	sum.limited = limit > 0
 	byUser.Unlock()
 	used, crowded := sum.Load(), memory.StateRoom() <= 0
 	if limit > 0 && used >= limit && (crowded || !borrows) {

@@ -32,7 +32,7 @@ type CheckOptions struct {
 	// examined the transaction when the log ended at Below.
 	Conditional bool
 	Below       kafkaproto.Offset
-	// Sender, if set, is for the Admit that precedes an append. Check ignores it.
+	// Sender, if set, is for the Admit that precedes an append. Check only notifies it of a full table.
 	Sender Sender
 }
 
@@ -105,6 +105,10 @@ func (s *State) checkLimit(b Batch, o CheckOptions) error {
 	}
 	if tracked < s.o.MaxProducers || s.has(b.Producer) {
 		return nil
+	}
+	if o.Sender != nil { // The text is the same for every producer, so that health lists it once.
+		o.Sender.Rejected(kafkaproto.Faultf(kerr.PolicyViolation, "a partition has reached its limit for producer ids: reuse producers, "+
+			"raise sluice.partition.max.producers (%d) or lower producer.id.expiration.ms", s.o.MaxProducers))
 	}
 	return kafkaproto.Faultf(kerr.PolicyViolation,
 		"new producer %d rejected: the partition tracks %d producers and sluice.partition.max.producers is %d; "+

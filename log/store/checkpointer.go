@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -123,10 +124,10 @@ func (c *checkpointer) begin(load diskLoad) {
 		if begun != nil {
 			c.waiting = append(c.waiting, begun)
 		}
-		c.report(l, err)
+		c.report(l, "begin", err)
 	}
 	for _, l := range free {
-		c.report(l, freeIndexes(l))
+		c.report(l, "indexes", freeIndexes(l))
 	}
 }
 
@@ -165,6 +166,7 @@ func (c *checkpointer) cacheHeaders(backlogs []logBacklog) {
 		c.cachedAt = c.appended
 		if err = c.s.admit(savesTime, totalHeap(backlogs)); err == nil {
 			err = c.headers.write(backlogs)
+			c.s.jobs.Report(jobs.Job{Name: "checkpointing"}, jobFailure(err))
 		}
 	}
 	if err != nil && c.warning.allow(c.s.clock.Now(), warnEvery) {
@@ -183,7 +185,7 @@ func (c *checkpointer) finishWaiting() {
 		if late || w.log.SyncedOffset() < w.covers {
 			return false
 		}
-		c.s.priority.Do(func() { c.report(w.log, w.finish()) })
+		c.s.priority.Do(func() { c.report(w.log, "finish", w.finish()) })
 		return true
 	})
 }
@@ -194,7 +196,7 @@ func (c *checkpointer) writeCatalogs() {
 		if _, failed := c.retryAt[l]; failed || !segment.CatalogDue(l.list.Local()) {
 			continue
 		}
-		c.report(l, writeCatalog(l))
+		c.report(l, "catalog", writeCatalog(l))
 		written++
 		if written == catalogsAtOnce {
 			return
@@ -202,7 +204,8 @@ func (c *checkpointer) writeCatalogs() {
 	}
 }
 
-func (c *checkpointer) report(l *Log, err error) {
+func (c *checkpointer) report(l *Log, step string, err error) {
+	c.s.jobs.Report(jobs.Job{Name: "checkpointing", Partition: l.tp, Item: step}, jobFailure(err))
 	if unlessGone(err) == nil {
 		return
 	}

@@ -24,7 +24,7 @@ type CleanerOptions struct {
 func newCleaner(s *Store) *cleaner.Cleaner {
 	return cleaner.New(cleaner.Env{
 		FS: s.fs, Dir: s.o.Dir, Clock: s.clock, Logger: s.log, Indexer: s.keyer, Err: s.Err, NowMs: s.nowMs, LateMs: s.lateMs,
-		Priority: s.priority,
+		Priority: s.priority, Jobs: s.jobs,
 		Logs: func(yield func(cleaner.Log) bool) {
 			for _, l := range s.Logs() {
 				if !yield(cleanerLog{segmentReader{l}}) {
@@ -109,6 +109,9 @@ func (l cleanerLog) PrepareSwaps() error {
 	l.dirMu.Lock()
 	defer l.dirMu.Unlock()
 	if err := l.Offline(); err != nil {
+		return err
+	}
+	if err := l.closeSwaps(); err != nil {
 		return err
 	}
 	if err := l.syncSidecar(sc); err != nil {

@@ -123,6 +123,7 @@ func (s *Store) moveAway(id kafkaproto.PartitionID, suffix func(*Log) string) (d
 	s.mu.Unlock()
 
 	s.cleaner.Forget(l.tp)
+	s.jobs.Forget(l.tp)
 	var bytes int64
 	if !absent && l.Offline() == nil {
 		bytes = l.Size()

@@ -22,6 +22,7 @@ type KeyOptions struct {
 func newKeyer(s *Store) *indexer.Indexer {
 	o := s.o.Keys
 	env := indexer.Env{Clock: s.clock, Logger: s.log, Err: s.Err, Schemas: s.o.Schemas, Priority: s.priority, Admit: s.admitKeyIndex}
+	env.Jobs = s.jobs
 	return indexer.New(env, indexer.Options{BytesPerSec: o.BytesPerSec, Memory: o.Memory, Part: o.part})
 }
 

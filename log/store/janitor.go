@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/segment"
@@ -32,6 +33,7 @@ type janitor struct {
 	done chan struct{}
 
 	checkpoints *checkpointer
+	retries     *jobs.Queue
 
 	backlog *sealBacklog
 	sealing sync.Mutex // held by sealReady, before any lock of a log
@@ -71,7 +73,7 @@ func newJanitor(s *Store) *janitor {
 	return &janitor{
 		s: s, wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 		lastSync: s.clock.Now(), lastRetention: s.clock.Now(), backlog: newSealBacklog(s.o.MaxOpenFiles),
-		checkpoints: newCheckpointer(s),
+		checkpoints: newCheckpointer(s), retries: jobs.NewQueue(s.jobs),
 	}
 }
 
@@ -191,10 +193,10 @@ func (j *janitor) run() {
 // pass does everything that is due.
 func (j *janitor) pass() {
 	j.mu.Lock()
-	jobs := j.mu.jobs
+	posted := j.mu.jobs
 	j.mu.jobs = nil
 	j.mu.Unlock()
-	for _, fn := range jobs {
+	for _, fn := range posted {
 		fn()
 	}
 	now := j.s.clock.Now()
@@ -227,6 +229,7 @@ func (j *janitor) pass() {
 		j.s.committer.background()
 	}
 	j.checkpoints.pass()
+	j.retries.Retry()
 	if open := j.s.o.Gate.Allows(retentionRule) && j.s.nowMs() != 0; now.Sub(j.lastRetention) >= j.s.o.RetentionInterval || open && j.gateWasClosed {
 		j.lastRetention = now
 		j.s.retain()
@@ -241,7 +244,9 @@ func (j *janitor) evictAll() {
 		if l.Remote().State != bucket.Tiered {
 			continue
 		}
-		if err := l.evict(j.s.nowMs()); err != nil {
+		err := l.evict(j.s.nowMs())
+		l.report("local_retention", err)
+		if err != nil {
 			j.s.log.Warn("failed to delete uploaded segments; retrying", "partition", l.tp.String(), "error", err)
 		}
 	}
@@ -275,7 +280,9 @@ func (j *janitor) sealReady() {
 	j.mu.seals = rest
 	j.mu.Unlock()
 	for _, job := range ready {
-		if err := job.log.sealSegment(job); err != nil {
+		err := job.log.sealSegment(job)
+		j.s.jobs.Report(jobs.Job{Name: "segment_sealing", Partition: job.log.tp, Item: segmentName(job.seg.BaseOffset())}, jobFailure(err))
+		if err != nil {
 			j.s.log.Warn("failed to seal a segment; retrying", "partition", job.log.tp.String(), "error",
 				err)
 			j.mu.Lock()
@@ -335,9 +342,12 @@ func (j *janitor) removeDirs(now time.Time) {
 	j.mu.removes = rest
 	j.mu.Unlock()
 	for _, r := range due {
-		if err := j.s.o.Gate.Pass(r.dir, r.why, func() error { return j.s.fs.RemoveAll(r.dir) }); err != nil {
-			j.s.log.Warn("failed to remove the directory of a deleted log; its disk space is not freed; the next start tries again",
-				"dir", r.dir, "error", err)
-		}
+		j.retries.Run(jobs.Job{Name: "directory_removal", Item: r.dir}, func() error {
+			err := j.s.o.Gate.Pass(r.dir, r.why, func() error { return j.s.fs.RemoveAll(r.dir) })
+			if err != nil {
+				j.s.log.Warn("failed to remove the directory of a deleted log; its disk space is not freed; retrying", "dir", r.dir, "error", err)
+			}
+			return err
+		})
 	}
 }

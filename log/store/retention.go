@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/retention"
 	"github.com/sluicelog/sluice/log/journal"
@@ -18,10 +19,20 @@ import (
 // retain deletes what is too old or too much, in every log.
 func (s *Store) retain() {
 	for _, l := range s.Logs() {
-		if err := l.retain(s.nowMs()); err != nil {
-			s.log.Warn("failed to apply retention; retrying at the next check", "partition", l.tp.String(), "error", err)
-		}
+		l.retainOrRetry()
 	}
+}
+
+// retainOrRetry applies retention, and has the janitor repeat it after a failure.
+func (l *Log) retainOrRetry() {
+	l.store.janitor.retries.Run(jobs.Job{Name: "retention", Partition: l.tp}, func() error {
+		err := l.retain(l.store.nowMs())
+		if err == nil || l.Offline() != nil {
+			return nil
+		}
+		l.store.log.Warn("failed to apply retention; retrying", "partition", l.tp.String(), "error", err)
+		return jobFailure(err)
+	})
 }
 
 // retain deletes the log's old segments, and forgets producers that are long gone. The active
@@ -131,11 +142,7 @@ func (l *Log) Obsolete(start kafkaproto.Offset) {
 
 // retainSoon has the janitor look what may go.
 func (l *Log) retainSoon() {
-	l.store.janitor.post(func() {
-		if err := l.retain(l.store.nowMs()); err != nil {
-			l.store.log.Warn("failed to apply retention; retrying at the next check", "partition", l.tp.String(), "error", err)
-		}
-	})
+	l.store.janitor.post(l.retainOrRetry)
 }
 
 // startDue is where the log of a replicated partition would begin if what is too old or too much were

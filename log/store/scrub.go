@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/log/internal/pace"
@@ -34,10 +35,12 @@ type scrubber struct {
 	saved   scrubState    // what the checkpoint holds
 	savedAt time.Duration // of the last attempt, on the monotonic clock
 	warning rateLimit
+	retries *jobs.Queue // of the segments that could not be read
 }
 
 func newScrubber(s *Store) *scrubber {
 	c := &scrubber{s: s, tasks: task.NewGroup(s.clock, nil), pace: pace.Pacer{Clock: s.clock, Priority: s.priority}}
+	c.retries = jobs.NewQueue(s.jobs)
 	c.pace.Rate.Store(s.o.Scrub.BytesPerSec)
 	c.state.Store(&scrubState{})
 	return c
@@ -54,10 +57,10 @@ func (c *scrubber) start() {
 		c.pace.Stop = ctx.Done()
 		defer c.save()
 		if wait := c.untilDue(interval); wait > 0 {
-			return wait
+			return min(wait, c.retries.Retry())
 		}
 		_ = c.scrub() // After an error the store is closing or has failed.
-		return interval
+		return min(interval, c.retries.Retry())
 	})(min(interval, scrubStartDelay))
 }
 
@@ -137,18 +140,29 @@ func (c *scrubber) verify(l *Log, seg *segment.Segment) error {
 		return nil
 	}
 
-	err := seg.Verify(c.pace.Take)
-	switch {
-	case err == nil, errors.Is(err, segment.ErrGone):
-	case errors.Is(err, errStop):
-		return err
-	case kafkaproto.IsCorrupt(err):
-		_ = l.readFailed(err)
-	default:
-		c.s.log.Warn("failed to scrub a segment; corruption in it may go undetected; check the disk",
-			"partition", l.tp.String(), "error", err)
-	}
-	return nil
+	c.retries.Retry() // a pass may take weeks
+
+	var stopped error
+	c.retries.Run(jobs.Job{Name: "scrubbing", Partition: l.tp, Item: segmentName(seg.BaseOffset())}, func() error {
+		if !seg.Sealed() || l.Offline() != nil { // since an earlier attempt
+			return nil
+		}
+
+		err := seg.Verify(c.pace.Take)
+		switch {
+		case err == nil, errors.Is(err, segment.ErrGone):
+		case errors.Is(err, errStop):
+			stopped = err
+		case kafkaproto.IsCorrupt(err):
+			_ = l.readFailed(err)
+		default:
+			c.s.log.Warn("failed to scrub a segment; corruption in it goes undetected until a retry succeeds; check the disk",
+				"partition", l.tp.String(), "error", err)
+			return err
+		}
+		return nil
+	})
+	return stopped
 }
 
 // remaining returns the offsets of a partition that the current pass, or the next, has yet to read.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/headroom"
 	"github.com/sluicelog/sluice/log/producer"
 )
@@ -195,6 +196,7 @@ func (s *space) refresh(st *Store, now time.Time) {
 		return
 	}
 	free, err := st.fs.Free(st.o.Dir)
+	st.jobs.Report(jobs.Job{Name: "disk_measurement"}, err)
 	if err != nil {
 		s.allowance.Store(nil)
 		st.log.Warn("failed to read free disk space; a nearly full disk may go undetected until a retry succeeds", "error", err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
@@ -117,6 +118,7 @@ type Store struct {
 	fds     *descriptorWait
 	tails   *tail.Pool
 
+	jobs      *jobs.Tracker
 	priority  *pace.Priority
 	wal       *writeAhead
 	home      *walHome
@@ -184,7 +186,7 @@ func Open(o Options) (*Store, error) {
 	tails, fds := tail.NewPool(memory.WriteBufferBytes()), newDescriptorWait(&o)
 	fds.FS = tails.FS(fds.FS)
 	s := &Store{o: o, fs: fds, fds: fds, tails: tails, clock: o.Clock, steady: clock.NewAges(o.Clock), log: o.Logger,
-		files: segment.NewFileCache(o.MaxOpenFiles - o.MaxOpenFiles/backlogShare), priority: newPriority(&o)}
+		files: segment.NewFileCache(o.MaxOpenFiles - o.MaxOpenFiles/backlogShare), priority: newPriority(&o), jobs: jobs.NewTracker(o.Clock)}
 	s.mu.logs = make(map[kafkaproto.PartitionID]*Log)
 	s.mu.names = make(map[kafkaproto.TopicPartition]*Log)
 	s.mu.absent = make(map[kafkaproto.PartitionID]error)

@@ -96,6 +96,26 @@ func (l *Log) swap(group []*segment.Segment, out *segment.Segment) error {
 	return nil
 }
 
+// closeSwaps repeats the record of step 5 where it could not be written, so that another pass may begin. The caller holds
+// dirMu and has found the log online, which it is not after a failure of steps 3 or 4.
+func (l *Log) closeSwaps() error {
+	g, known := l.store.journal.Group(l.id)
+	if !known {
+		return nil
+	}
+
+	var done []journal.Record
+	for _, intent := range g.Swaps {
+		if intent.Kind == journal.SwapCompact {
+			done = append(done, journal.Record{Group: l.id, Body: journal.SwapDone{ID: intent.ID}})
+		}
+	}
+	if len(done) == 0 {
+		return nil
+	}
+	return l.store.journalCommit(done)
+}
+
 // swapRecords is what the journal must hold before the swap.
 func (l *Log) swapRecords(group []*segment.Segment, out *segment.Segment) (journal.SwapIntent,
 	[]journal.Record, error) {

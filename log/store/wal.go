@@ -55,7 +55,7 @@ type walTail struct {
 
 func newWriteAhead(s *Store) *writeAhead {
 	return &writeAhead{kept: keptEntries{s: s}, Log: wal.New(s.home.place(wal.Options{
-		FS: s.fs, Dir: path.Join(s.o.Dir, wal.DirName), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes,
+		FS: s.fs, Dir: path.Join(s.o.Dir, wal.DirName), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes, Jobs: s.jobs,
 		Gate: s.o.Gate, Reserve: s.o.Reserve, SyncMany: s.syncMany, OnFailed: func(err error) { _ = s.fail(err) },
 		MayCompress: func() bool { return s.formatLevel() >= feature.Level9 && s.o.WALCompression != "never" },
 		Compress:    func() bool { return s.o.WALCompression == "always" || s.committer.Saturated() },

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/log/store"
@@ -33,6 +34,8 @@ type Options struct {
 	Dir    string // the data directory
 	Clock  clock.Clock
 	Logger *slog.Logger
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Set holds the views that a broker serves.
@@ -146,10 +149,23 @@ func (s *Set) saveAll() {
 		p.save()
 	}
 	if alive != nil {
-		if err := s.sweep(alive); err != nil {
-			s.o.Logger.Warn("failed to remove the files of deleted views; they only take disk space; check the disk if this recurs",
-				"error", err)
-		}
+		s.sweepOrRetry(alive)
+	}
+}
+
+// sweepOrRetry leaves a sweep that fails to the next pass.
+func (s *Set) sweepOrRetry(alive func(kafkaproto.TopicID) bool) {
+	err := s.sweep(alive)
+	s.o.Jobs.Report(jobs.Job{Name: "view_removal"}, err)
+	if err == nil {
+		return
+	}
+
+	s.o.Logger.Warn("failed to remove the files of deleted views; they only take disk space; retrying in a minute", "error", err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.alive == nil {
+		s.mu.alive = alive
 	}
 }
 
@@ -204,6 +220,7 @@ func (p *Partition) save() {
 	if err == nil {
 		err = vfs.WriteFileAtomic(p.set.o.FS, name, b)
 	}
+	p.set.o.Jobs.Report(jobs.Job{Name: "view_checkpointing", Partition: p.log.TP(), Item: name}, err)
 	if err != nil {
 		p.set.o.Logger.Warn("failed to save view state; retrying in a minute", "source", p.log.TP().String(), "error", err)
 		p.mu.Lock()

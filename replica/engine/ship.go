@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -175,6 +176,9 @@ func (r *replicated) fetch(m pb.Message) {
 	r.fetching = true
 	r.e.spawn(func(ctx context.Context) {
 		staged, snap, err := r.receive(ctx, node)
+		if !errors.Is(err, errStillNeeded) {
+			r.e.store.Jobs().Report(jobs.Job{Name: "snapshot_transfer", Partition: r.p.tp}, err)
+		}
 		if err != nil && !errors.Is(err, errStillNeeded) {
 			r.e.log.Warn("failed to fetch a snapshot; the leader will retry", "partition", r.p.tp.String(), "from", node, "error", err)
 		}

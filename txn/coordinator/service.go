@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 )
 
 // StateTopic is the internal topic that holds transactional ids, by Kafka's name.
@@ -40,6 +41,8 @@ type Options struct {
 	Mark func(shard int32, w Work, done func(marked []kafkaproto.TopicPartition))
 	// Workers run the shards; 0 runs them, and EnsureTopic, on the caller.
 	Workers int
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Service is the transaction coordinator as the API handlers see it. Every method answers through its
@@ -76,7 +79,7 @@ func New(o Options) *Service {
 	s := &Service{o: o, log: o.Logger.With("component", "transactions")}
 	s.mu.led = make(map[int32]uint64)
 	rt := coord.New(coord.Options[input, any]{
-		Clock: o.Clock, Logger: s.log, Name: "transaction", Workers: o.Workers, Open: o.Open, WaitForLoad: true,
+		Clock: o.Clock, Logger: s.log, Name: "transaction", Workers: o.Workers, Open: o.Open, WaitForLoad: true, Jobs: o.Jobs,
 		NewMachine: func(int32) coord.Machine[input, any] {
 			m := NewMachine(o.Config)
 			m.foundTwoPhase = func() { s.foundTwoPhase.Store(true) }
@@ -200,3 +203,6 @@ func (s *Service) marked(shard int32, term uint64, w Work, marked []kafkaproto.T
 		}
 	})
 }
+
+// Ledger returns what the users are charged on this coordinator.
+func (s *Service) Ledger() *usage.Ledger { return &s.ledger }

@@ -30,6 +30,9 @@ func (b *Broker) initProducerID(r *Request) {
 		req = &twoPhase.Known
 	}
 	answer := func(p, ongoing coord.Producer, err error) {
+		if err == nil && p.Epoch == 0 {
+			r.tookProducerID()
+		}
 		resp := phases.NewInitProducerIDResponse()
 		resp.Known.ErrorCode = fencedCode(err, r.Version, 4)
 		resp.Known.ProducerID, resp.Known.ProducerEpoch = int64(p.ID), int16(p.Epoch)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -149,6 +150,18 @@ func (r *Request) topicMissing(req *kmsg.MetadataRequest, name string) {
 	s := r.subject(samples.TopicMissing, kerr.UnknownTopicOrPartition.Message, acl.Topic(name))
 	if b.decisions.Persists(s, b.Clock) {
 		b.decide(s, reason, "correct the name in the client, or create the topic")
+	}
+}
+
+// tookProducerID lists a client that takes many producer ids. It counts by principal and address, because some libraries
+// give each producer another client id.
+func (r *Request) tookProducerID() {
+	const many = 1000
+	s := r.subject(samples.ManyProducerIDs, "", acl.Resource{})
+	client := samples.Subject{Kind: s.Kind, Principal: s.Principal, Address: s.Address}
+	if b := r.broker; b.decisions.Reaches(client, many, time.Hour, b.Clock) {
+		b.decide(s, fmt.Sprintf("this user and address took %d producer ids within an hour; each takes memory until it expires", many),
+			"reuse producers and transactional ids")
 	}
 }
 

@@ -25,18 +25,12 @@ func (r *Request) limitedUser() *usage.User {
 	return u
 }
 
-// topicUser is limitedUser for a command that creates topics, partitions or group settings. The controller cannot see the
-// memory of the other brokers, so a user that borrows gets a larger limit instead.
+// topicUser is limitedUser for a command that creates topics, partitions or group settings.
 func (r *Request) topicUser() (name string, limit int64) {
-	const borrowed = 4
-	switch u := r.limitedUser(); {
-	case u == nil:
-		return "", 0
-	case u.Borrows:
-		return u.Name, borrowed * u.Limit
-	default:
-		return u.Name, u.Limit
+	if u := r.limitedUser(); u != nil {
+		return u.Name, u.MetadataLimit()
 	}
+	return "", 0
 }
 
 // sessionUser is limitedUser for a fetch session. A consumer works without one, so a rejection is no problem.

@@ -149,7 +149,7 @@ func (b *Broker) Start() error {
 		Engine: b.Engine, Controller: b.Controller, Config: b.o.Config, PIDs: pid.New(b.Controller, self),
 		Clock: b.o.Clock, Log: b.o.Logger.With("component", "api"),
 		NodeID: self, ClusterID: b.Controller.ClusterID(), Advertise: b.o.Advertise, Features: &b.parts, Cluster: b.Peers,
-		Views: view.NewSet(view.Options{FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger}),
+		Views: view.NewSet(view.Options{FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger, Jobs: b.Store.Jobs()}),
 	}
 	if b.o.Simulation != nil {
 		b.API.Scheduler = b.o.Simulation.Scheduler

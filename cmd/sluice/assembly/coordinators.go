@@ -61,6 +61,7 @@ func openGroups(b *Broker) shardedService {
 		LeaderEpoch:     b.leaderEpoch,
 		Resume:          func(all []group.Start, done func()) { host.Find[*acked.Retention](&b.parts).Resume(all, done) },
 		Refresh:         b.Controller.Refresh,
+		Jobs:            b.Store.Jobs(),
 		OnRebalance:     b.API.Rebalancing,
 		Open:            b.shardLogs(group.OffsetsTopic),
 		EnsureTopic:     func() error { return b.EnsureInternalTopic(group.OffsetsTopic) },
@@ -75,7 +76,7 @@ func openTransactions(b *Broker) shardedService {
 	o := txn.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger, Config: b.o.Config.Broker(), Engine: b.Engine, Controller: b.Controller,
 		Groups: b.API.Groups, IDs: b.API.PIDs, Workers: b.o.workers(), Outage: b.Store.Outage(), TimedOut: b.API.TransactionTimedOut,
-		EnsureTopic: func() error { return b.EnsureInternalTopic(coordinator.StateTopic) },
+		EnsureTopic: func() error { return b.EnsureInternalTopic(coordinator.StateTopic) }, Jobs: b.Store.Jobs(),
 	}
 	if b.peers != nil {
 		o.Peers = b.Peers

@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/acked"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -14,11 +15,16 @@ func (b *Broker) startFeatures(phase host.Phase) {
 	if phase == host.BeforePartitions && b.o.Cluster != nil { // A mirror can create a block before any client.
 		b.API.Authorizer.SetPeers(b.o.Cluster.PeerPrincipals)
 	}
+	var ledgers []*usage.Ledger
+	if phase == host.AfterCoordinators {
+		ledgers = []*usage.Ledger{b.API.Groups.Ledger(), b.API.Txns.Ledger()}
+	}
 	b.parts.Start(host.Env{
 		Clock: b.o.Clock, Logger: b.o.Logger, Random: b.o.Random, Config: b.o.Config, Network: b.o.Network, Scheduler: b.o.scheduler(),
 		Gate: b.Gate, Store: b.Store, Engine: b.Engine, Controller: b.Controller, Peers: b.Peers, Unopened: b.partitions.retry.status,
 		PIDs: b.API.PIDs, Groups: b.API.Groups, Shares: b.API.Shares, EnsureTopic: b.EnsureInternalTopic,
 		Authorizer: b.API.Authorizer, Audit: b.o.Audit, AuthorizeGroupChange: b.API.AuthorizeGroupChange, FS: b.o.FS, Dir: b.o.Dir,
+		Jobs: b.Store.Jobs(), Connections: b.o.Connections, Ledgers: ledgers,
 	}, phase, features.All...)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/capacity"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -47,6 +48,8 @@ type Options struct {
 	Endpoints []meta.Endpoint
 	// Advertise returns the address at which the client on a connection reaches this broker.
 	Advertise func(*server.Conn) (host string, port int32)
+	// Connections reports the limits of the client listeners. It may be nil.
+	Connections func(capacity.Sink)
 	// TuneStore sets the store options that depend on the machine, such as the boot id and the file limits.
 	TuneStore func(*store.Options)
 

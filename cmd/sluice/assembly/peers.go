@@ -112,6 +112,7 @@ func (c *peers) startBalancer() {
 		disk = c.disk
 	}
 	c.balancer = balancer.Start(balancer.Options{
+		Jobs: c.b.Store.Jobs(),
 		Disk: disk, SetDisks: b.Controller.SetDisks,
 		Self: c.self(), Controller: b.Controller, Peers: controllerPeers{c.Transport, c}, Led: c.ledUsage,
 		Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger, Manual: b.o.Simulation != nil,

@@ -10,7 +10,7 @@ func openShares(b *Broker) shardedService {
 		Clock: b.o.Clock, Logger: b.o.Logger, Config: b.o.Config, Engine: b.Engine, Groups: b.API.Groups,
 		Image: b.Controller.Image, Submit: b.Controller.Submit, Refresh: b.Controller.Refresh, CheckDeadLetters: b.API.Authorizer.CheckDeadLetters,
 		Open: b.shardLogs(meta.ShareGroupState), Workers: b.o.workers(), MayFilter: b.API.Authorizer.MayFilter, OnLetterTopic: b.API.LetterTopicCreated,
-		EnsureTopic: func() error { return b.EnsureInternalTopic(meta.ShareGroupState) },
+		EnsureTopic: func() error { return b.EnsureInternalTopic(meta.ShareGroupState) }, Jobs: b.Store.Jobs(),
 	}
 	if b.peers != nil {
 		o.Peers = b.Peers

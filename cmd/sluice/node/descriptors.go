@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/capacity"
 	budget "github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -99,4 +100,13 @@ func (n *Node) applyCapacityLocked() {
 	}
 	n.server.SetCapacity(limit.clients(reserved), "the open file limit (ulimit -n)")
 	n.server.SetConnMemory(budget.Limit()/2, "sluice.memory.limit.bytes")
+}
+
+// connectionCapacity reports the limits on connections, once the server exists.
+func (n *Node) connectionCapacity(sink capacity.Sink) {
+	n.serverMu.Lock()
+	defer n.serverMu.Unlock()
+	if n.server != nil {
+		n.server.Capacity(sink)
+	}
 }

@@ -198,6 +198,7 @@ func (n *Node) assemble(ctx context.Context) error {
 		o.OnStranded = n.stranded.leadershipLost
 		o.OnLeadership = func(p *engine.Partition, _ engine.Leadership) { n.replication.LeaderChanged(p) }
 	}
+	o.Connections = n.connectionCapacity
 	n.parts = assembly.New(o)
 	n.enter(admin.Recovery, "data directory", "recovering")
 	if err := n.parts.Recover(); err != nil {

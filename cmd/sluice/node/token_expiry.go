@@ -2,10 +2,14 @@ package node
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -41,8 +45,19 @@ func (e *tokenExpiry) run(ctx context.Context) time.Duration {
 		}
 		if current, _ := controller.Image().DelegationToken(t.ID); current.ExpiryMs == t.ExpiryMs {
 			controller.Submit(meta.SetDelegationTokenExpiry{ID: t.ID, Principal: t.Owner, NowMs: now, PeriodMs: -1},
-				func(meta.Result, error) {}) // The next check repeats a failed removal.
+				e.removed)
 		}
 	}
 	return tokenCheckInterval
+}
+
+// removed takes the result of a removal. The next check repeats one that has failed.
+func (e *tokenExpiry) removed(_ meta.Result, err error) {
+	if errors.Is(err, kerr.DelegationTokenNotFound) { // Another broker was first.
+		err = nil
+	}
+	e.n.store.Jobs().Report(jobs.Job{Name: "token_expiration"}, err)
+	if err != nil {
+		e.n.o.Logger.Warn("failed to remove an expired delegation token; retrying", "error", err)
+	}
 }

@@ -1,7 +1,6 @@
 package cleaner
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -9,10 +8,9 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/log/gate"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/segment"
-	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // Cleaner compacts logs whose cleanup.policy has "compact", one after the other, as Kafka's
@@ -108,7 +106,9 @@ func (c *Cleaner) rollAged() {
 		if !cleanable(l) || !l.Policy().HasDeadline() {
 			continue
 		}
-		if err := l.RollIfAged(); err != nil && l.Offline() == nil {
+		err := l.RollIfAged()
+		c.env.Jobs.Report(jobs.Job{Name: "segment_rolling", Partition: l.TP()}, err)
+		if err != nil && l.Offline() == nil {
 			c.env.Logger.Warn("failed to roll a segment for compaction; retrying", "partition", l.TP().String(), "error", err)
 		}
 	}
@@ -165,6 +165,7 @@ func (c *Cleaner) CleanFilthiest() bool {
 	c.dropGone()
 	var best *Job
 	for l := range c.env.Logs {
+		c.endBackoff(l)
 		j, due := c.Look(l)
 		if due && (best == nil || j.before(best)) {
 			best = &j
@@ -174,6 +175,7 @@ func (c *Cleaner) CleanFilthiest() bool {
 		best = c.expiredJob()
 	}
 	if best == nil {
+		c.settle()
 		return false
 	}
 	select {
@@ -190,6 +192,7 @@ func (c *Cleaner) CleanFilthiest() bool {
 	if err != nil {
 		return c.failed(best.log, err)
 	}
+	c.env.Jobs.Report(compactionOf(best.log), nil)
 	if best.from == best.to && verified {
 		return true
 	}
@@ -223,26 +226,6 @@ func (c *Cleaner) dropGone() {
 	if len(c.from) != known {
 		c.writeCheckpoint()
 	}
-}
-
-// failed sorts out why a pass ended early. The log is left alone until the next start, unless the
-// disk was full.
-func (c *Cleaner) failed(l Log, err error) bool {
-	switch {
-	case errors.Is(err, pace.ErrStop) || errors.Is(err, segment.ErrGone) || errors.Is(err, gate.ErrRejected) || l.Offline() != nil ||
-		c.env.Err() != nil:
-		return false
-	case kafkaproto.IsCorrupt(err):
-		_ = l.ReadFailed(err)
-		return true
-	}
-	c.env.Logger.Warn("failed to compact a log; obsolete records remain; free disk space, or fix the cause and restart the broker",
-		"partition", l.TP().String(), "error", err)
-	if vfs.IsNoSpace(err) && !errors.Is(err, ErrSwapped) {
-		return false
-	}
-	l.State().Failed = true
-	return true
 }
 
 // Look says what of a log may be cleaned, and whether it is due (min.cleanable.dirty.ratio,

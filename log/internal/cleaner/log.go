@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/keyindex"
@@ -16,8 +17,8 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// ErrSwapped marks an error after the commit point of a swap. The new files must stay, and the next start finishes
-// the swap.
+// ErrSwapped marks an error after the commit point of a swap. The new files must stay, and the next
+// Log.PrepareSwaps or start finishes the swap.
 var ErrSwapped = errors.New("swap is not finished")
 
 // Log is a partition as the cleaner sees it.
@@ -71,7 +72,8 @@ func (p Policy) keepsMoreThan(earlier Policy) bool {
 
 // State is what the cleaner remembers about one log. Only its goroutine uses it, except for Replace.
 type State struct {
-	Failed   bool                       // a pass failed, so the log is skipped until the next start
+	Failed   bool                       // a pass failed, so the log is skipped until retryAt
+	retryAt  time.Duration              // monotonic
 	PassEnd  kafkaproto.Offset          // the current pass reads the records below it
 	verified int64                      // 1 + replaced, as of the last complete pass
 	replaced atomic.Int64               // the number of calls of Replace
@@ -107,6 +109,8 @@ type Env struct {
 	// NowMs and LateMs are the earliest and latest plausible time. They differ after the wall clock jumps.
 	// NowMs is 0 while nothing may expire.
 	NowMs, LateMs func() int64
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Options are the log.cleaner.* settings, as documented by store.CleanerOptions.

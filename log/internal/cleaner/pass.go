@@ -207,7 +207,8 @@ func (p *pass) cleanGroup(group []*segment.Segment) (err error) {
 	}
 	if p.out, err = segment.Create(p.c.env.FS, l.Dir(), base, 0,
 		l.Policy().Output); err != nil {
-		return err
+		// A file that an earlier pass failed to remove would fail every retry.
+		return errors.Join(err, segment.RemoveFiles(p.c.env.FS, l.Dir(), base, segment.Cleaned))
 	}
 	p.writer = p.c.env.Priority.NewWriter(func() error { return l.SyncOutput(p.out) })
 	defer p.writer.Close()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/journal"
@@ -64,6 +65,8 @@ type Options struct {
 	Err  func() error
 	// ErrStopped is what Flush returns after Stop.
 	ErrStopped error
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Committer runs the rounds.

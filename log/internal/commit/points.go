@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/journal"
 )
 
@@ -38,7 +39,9 @@ func (r *recoveryPoints) write(p *Plan) {
 	now := r.o.Clock.Now()
 	if len(r.queue) > 0 && now.Sub(r.written) >= PointInterval {
 		r.written = now
-		if wrote, err := r.appendQueued(); err != nil {
+		wrote, err := r.appendQueued()
+		r.o.Jobs.Report(jobs.Job{Name: "recovery_point_update"}, err)
+		if err != nil {
 			r.o.Logger.Warn("failed to write recovery points; the next start will scan more; check the disk", "error", err)
 		} else if wrote && r.unsyncedSince.IsZero() {
 			r.unsyncedSince = now

@@ -47,6 +47,7 @@ func (k *Indexer) step(logs []*Log) time.Duration {
 		}
 		if err == nil {
 			k.build, k.awaited[b.seg] = nil, b.keys.unknown
+			k.env.Jobs.Report(indexingOf(b.l, b.seg), nil)
 		}
 	}
 	if err != nil {

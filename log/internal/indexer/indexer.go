@@ -3,11 +3,13 @@ package indexer
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/selector"
@@ -303,11 +305,18 @@ func (k *Indexer) seal(l *Log, g *growingKeys) {
 // keysAgain is how long a segment is left alone whose index could not be written.
 const keysAgain = time.Minute
 
+func indexingOf(l *Log, seg *segment.Segment) jobs.Job {
+	return jobs.Job{Name: "key_indexing", Partition: l.TP(), Item: strconv.FormatInt(int64(seg.BaseOffset()), 10)}
+}
+
 func (k *Indexer) fail(l *Log, seg *segment.Segment, err error) {
 	if errors.Is(err, segment.ErrGone) {
 		return
 	}
 	k.failed[seg] = k.env.Clock.Now().Add(keysAgain)
+	if !vfs.IsNoSpace(err) { // the store reports a full disk
+		k.env.Jobs.Report(indexingOf(l, seg), err)
+	}
 	if !vfs.IsNoSpace(err) || len(k.failed) == 1 {
 		k.env.Logger.Warn("failed to write a key index; lookups scan the segment until a retry succeeds", "partition", l.TP().String(), "segment",
 			int64(seg.BaseOffset()), "error", err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/segment"
@@ -44,6 +45,8 @@ type Env struct {
 	Admit func(n int64) error
 	// Schemas, if set, returns the schemas for the records of a topic.
 	Schemas func(topic string) selector.Schemas
+	// Jobs, if set, receives the results of background work.
+	Jobs *jobs.Tracker
 }
 
 // Options limit the cost of indexes, as documented by store.KeyOptions.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/gate"
 )
 
@@ -209,6 +210,7 @@ func (l *Log) prepare(f *file, size int64) error {
 	} else {
 		l.mu.standby = f
 	}
+	l.o.Jobs.Report(preparation, nil)
 	return nil
 }
 
@@ -226,9 +228,12 @@ func (l *Log) abandon(f *file, cause error) error {
 	return nil
 }
 
+var preparation = jobs.Job{Name: "wal_preparation"}
+
 func (l *Log) postpone(cause error) {
 	l.maintenance.retryAt = l.o.Clock.Now().Add(maxAge)
 	if cause != nil {
+		l.o.Jobs.Report(preparation, cause)
 		l.o.Logger.Warn("failed to prepare a write-ahead log file; small appends are slower until a retry succeeds",
 			"error", cause)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/upkeep"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 )
@@ -24,4 +25,6 @@ var All = []host.Feature{
 	objects.Backups,
 	erasure.Feature,
 	volumes.Feature,
+	upkeep.Jobs,
+	upkeep.Limits,
 }

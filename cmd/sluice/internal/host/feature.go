@@ -13,7 +13,10 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/controller/usage"
+	"github.com/sluicelog/sluice/kafkaproto/capacity"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
@@ -46,9 +49,15 @@ type Env struct {
 	// AuthorizeGroupChange is api.Broker.AuthorizeGroupChange.
 	AuthorizeGroupChange func(audit.Actor, meta.AlterResource) (meta.AlterResource, error)
 
-	// Groups and Shares are nil in the phase BeforePartitions.
-	Groups *group.Service
-	Shares *share.Service
+	// Jobs takes the result of each attempt of a background job, unless that has a kind of problem of its own.
+	Jobs *jobs.Tracker
+	// Connections, if set, reports the limits of the client listeners.
+	Connections func(capacity.Sink)
+
+	// Groups, Shares and Ledgers are nil in the phase BeforePartitions.
+	Groups  *group.Service
+	Shares  *share.Service
+	Ledgers []*usage.Ledger // of the group and transaction coordinators
 
 	Parts     *Parts
 	Peers     *Peers

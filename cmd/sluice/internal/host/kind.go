@@ -28,6 +28,8 @@ type Kind struct {
 	Severity Severity
 	Readers  Readers
 	Blocks   Restarts
+	// HidesNames withholds the topics and the group too from callers without a login.
+	HidesNames bool
 	// Page is the page of the manual that solves it.
 	Page string
 	// Cause and Remedy are Markdown for the reference.

@@ -57,6 +57,9 @@ var sections = []struct {
 		{Name: "wal_disk_full", Severity: Warning, Readers: Public, Page: "operate/recover",
 			Cause:  "The volume of `sluice.wal.dir` has less than 16 MiB free, so writes can be slower.",
 			Remedy: "Free or add space there."},
+		{Name: "background_job_failing", Severity: Warning, Readers: Administrators, HidesNames: true, Page: "operate/monitor",
+			Cause:  "A [background job](../operate/monitor.md#background-jobs) has failed three times in a row, over 15 s or more.",
+			Remedy: "Correct the error in the node's log. The node retries."},
 		{Name: "reassignment_behind", Severity: Warning, Readers: Administrators, Page: "operate/maintain",
 			Cause:  "For 40 s, a new replica's backlog has grown, or its throttle has been below the write rate.",
 			Remedy: "Raise the throttle that the warning names, or check that replica's broker."},
@@ -98,9 +101,12 @@ var sections = []struct {
 		{Name: "coordinator_unreadable", Severity: Error, Readers: Public, Page: "develop/transactions",
 			Cause:  "A coordinator cannot load a partition.",
 			Remedy: "See [unreadable coordinator records](../develop/transactions.md#unreadable-coordinator-records)."},
+		{Name: "limit_near", Severity: Warning, Readers: Administrators, HidesNames: true, Page: "reference/limits",
+			Cause:  "A [limit that fills over time](limits.md#warnings) is 80 % used.",
+			Remedy: "Free what its largest user no longer needs, or raise the limit."},
 		{Name: "user_limit_reached", Severity: Error, Readers: Clients, Page: "reference/limits",
-			Cause: "A [limit per user](limits.md#limits-per-user) has rejected a request within the last minute, and no broker setting has changed " +
-				"since.",
+			Cause: "A [limit per user](limits.md#limits-per-user) or `sluice.partition.max.producers` has rejected a request within the " +
+				"last minute, and no broker setting has changed since.",
 			Remedy: "Change the setting that the problem names, or free what the user no longer needs."},
 		{Name: "connections_refused", Severity: Error, Readers: Clients, Page: "reference/limits",
 			Cause: "A [connection limit](../security/quotas.md#connection-limits) has refused or evicted a connection within the last minute, and no " +

@@ -105,10 +105,15 @@ func Shorten(all []Problem) (short []Problem) {
 // RestoreRunning is the kind of a restore in progress. Every client may see it, because it explains missing topics.
 const RestoreRunning = "restore_running"
 
-// For replaces the text and the remedy if the kind has fewer readers. The topics and the group remain.
+// For replaces the text and the remedy if the kind has fewer readers. The topics and the group remain,
+// except as Kind.HidesNames says.
 func (p Problem) For(readers Readers) Problem {
 	if KindOf(p.Kind).Readers < readers {
 		p.Text, p.Remedy = "there is a problem of kind "+p.Kind, "for its cause, run sluice cluster health as an administrator"
+	}
+	if readers == Public && KindOf(p.Kind).HidesNames {
+		p.Topics = nil
+		p.Group = ""
 	}
 	return p
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/capacity"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
@@ -48,6 +49,19 @@ func (m *Machine) Heads() iter.Seq2[Key, Head] {
 			}
 		}
 	}
+}
+
+// Capacity returns the use of maxPartitions.
+func (m *Machine) Capacity() capacity.Use {
+	use := capacity.Use{Limit: capacity.StoredSharePartitions, Used: int64(m.partitions), Max: maxPartitions}
+	if use.Near() {
+		groups := capacity.Tally{}
+		for group, all := range m.groups {
+			groups[group] = int64(len(all))
+		}
+		use.Group, _ = groups.Largest()
+	}
+	return use
 }
 
 func (m *Machine) get(k Key) stored { return m.groups[k.Group][k.ID] }

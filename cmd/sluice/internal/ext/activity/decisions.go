@@ -27,6 +27,7 @@ const (
 	TopicDeleted      Kind = "topic_deleted"
 	TopicMissing      Kind = "topic_missing"
 	SettingIgnored    Kind = "setting_ignored"
+	ManyProducerIDs   Kind = "many_producer_ids"
 )
 
 // Title returns the kind in words.

@@ -34,10 +34,7 @@ func (l *Decisions) Persists(s Subject, c clock.Clock) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	r, known := l.repeats[key]
-	if l.repeats == nil || (!known && len(l.repeats) >= maxRepeats) { // A subject that persists is soon counted again.
-		l.repeats = make(repeats)
-	}
+	r, known := l.repeatLocked(key)
 	if !known || now-r.last > maxRepeatGap {
 		r = repeat{first: now}
 	}
@@ -45,4 +42,29 @@ func (l *Decisions) Persists(s Subject, c clock.Clock) bool {
 	r.count++
 	l.repeats[key] = r
 	return r.count >= minRepeats && now-r.first >= minRepeatSpan
+}
+
+// Reaches counts an occurrence, and reports whether it is the n-th within a period. The count then begins again.
+func (l *Decisions) Reaches(s Subject, n int, period time.Duration, c clock.Clock) bool {
+	key := maphash.Comparable(repeatSeed, s)
+	now := c.Steady()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	r, known := l.repeatLocked(key)
+	if !known || r.count >= n || now-r.first > period {
+		r = repeat{first: now}
+	}
+	r.count++
+	l.repeats[key] = r
+	return r.count == n
+}
+
+// repeatLocked looks up a subject, and makes space for an unknown one.
+func (l *Decisions) repeatLocked(key uint64) (r repeat, known bool) {
+	r, known = l.repeats[key]
+	if l.repeats == nil || (!known && len(l.repeats) >= maxRepeats) { // A subject that persists is soon counted again.
+		l.repeats = make(repeats)
+	}
+	return r, known
 }

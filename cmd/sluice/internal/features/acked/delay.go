@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -145,6 +146,7 @@ func (d *delays) save() {
 		return
 	}
 	err := vfs.WriteFileAtomic(d.env.FS, path.Join(d.env.Dir, delaysFile), encodeKept(slices.Collect(maps.Values(d.kept))))
+	d.env.Jobs.Report(jobs.Job{Name: "acked_retention"}, err)
 	if d.changed, d.saveAt = err != nil, now+time.Duration(len(d.kept))*savePause; err != nil {
 		d.saveAt += warningInterval
 		d.log.Warn("failed to save when records were finished; a restart can keep them longer than retention.acked.delay.ms", "error", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -234,7 +235,9 @@ func (r *Retention) trim(due []deletion) {
 			mark.start = max(mark.start, d.before)
 			r.marks[d.partition.ID()] = mark
 		}
-		if err := d.partition.Trim(d.before, ruleFor(d.partition)); err != nil {
+		err := d.partition.Trim(d.before, ruleFor(d.partition))
+		r.env.Jobs.Report(jobs.Job{Name: "acked_retention", Partition: d.partition.TP()}, err)
+		if err != nil {
 			r.log.Warn("failed to delete acknowledged records; retrying", "partition", d.partition.TP().String(), "error", err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
@@ -225,7 +226,9 @@ func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
 	defer cancel()
 	expired := own.expired(img.LastBackup().Series, inherited)
 	for _, e := range expired[:min(len(expired), maxExpired)] {
-		if err := w.s.o.Gate.Pass(e.key(), why, func() error { return w.s.o.Bucket.Delete(ctx, e.key()) }); err != nil {
+		err := w.s.o.Gate.Pass(e.key(), why, func() error { return w.s.o.Bucket.Delete(ctx, e.key()) })
+		w.s.o.Jobs.Report(jobs.Job{Name: "backup_expiration", Item: e.key()}, err)
+		if err != nil {
 			w.s.o.Logger.Warn("failed to delete an expired backup; retrying after the next backup", "key", e.key(), "error", err)
 			return
 		}
