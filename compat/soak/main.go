@@ -39,6 +39,7 @@ var proofs = []proof{
 	{"transactions, requests delayed and repeated", "./compat/transactions", "TestDelayedRequests", 300, 2},
 	{"transactions of old clients, requests delayed and repeated", "./compat/transactions", "TestDelayedRequestsOfOldClients", 300, 2},
 	{"rolling restarts under load", "./compat/rolling", "TestRollingRestart", 10, 1},
+	{"default expirations, one broker", "./compat/soak", "TestDefaultExpirations", 1, 1},
 	{"features combined", "./compat/combination", "TestCombinations", 20, 2},
 	{"jobs through losses of history", "./compat/combination", "TestLosses", 30, 1},
 	{"every subject through every fault", "./compat/combination", "TestPairs", 10, 1},

@@ -49,6 +49,12 @@ func Test(t *testing.T, body func(t *testing.T)) {
 // Virtual reports whether this process runs a test's body in a bubble.
 func Virtual() bool { return os.Getenv(nameVar) != "" }
 
+// extension is added to longest. A process runs one test.
+var extension atomic.Int64
+
+// Extend lets the test in this bubble run for more virtual time than the usual hour.
+func Extend(by time.Duration) { extension.Store(int64(by)) }
+
 // spawn runs one test in a new process of this test binary.
 func spawn(t *testing.T) {
 	t.Helper()
@@ -96,8 +102,8 @@ func run(t *testing.T, body func(t *testing.T)) {
 		time.Sleep(time.Until(began))
 		go func() {
 			for range time.Tick(tick) {
-				if time.Duration(ticks.Add(1))*tick > longest {
-					abort(fmt.Sprint("the test is still running after ", longest))
+				if limit := longest + time.Duration(extension.Load()); time.Duration(ticks.Add(1))*tick > limit {
+					abort(fmt.Sprint("the test is still running after ", limit))
 				}
 			}
 		}()
