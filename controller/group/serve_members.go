@@ -41,6 +41,12 @@ func (s *Service) newMemberID(prefix string) (string, error) {
 
 // Join answers JoinGroup.
 func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) {
+	s.JoinAndRelease(c, req, func() {}, reply)
+}
+
+// JoinAndRelease is Join for a caller that accounts for the request's memory. It calls release once the member is charged
+// to its user, and does not use req.Protocols after that. An early error skips the call. release must not block.
+func (s *Service) JoinAndRelease(c Client, req *kmsg.JoinGroupRequest, release func(), reply func(*kmsg.JoinGroupResponse)) {
 	fail := func(code int16, member string) {
 		resp := kmsg.NewPtrJoinGroupResponse()
 		resp.ErrorCode, resp.MemberID = code, member
@@ -77,6 +83,7 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 			m.env.Out.Reply(to, &kmsg.JoinGroupResponse{ErrorCode: kafkaproto.Code(err), Generation: -1, MemberID: in.Member})
 			return
 		}
+		release()
 		joinStep(in)(m, to)
 	}), func(out any, err error) {
 		if err != nil {

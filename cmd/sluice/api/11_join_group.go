@@ -15,11 +15,18 @@ import (
 // v7 the protocol type in the answer (KIP-559), v8 a reason, v9 skip_assignment (KIP-814).
 // ACL: Read Group.
 func (b *Broker) joinGroup(r *Request) {
-	if !b.admitGroup(r, r.Body.(*kmsg.JoinGroupRequest).Group) {
+	req := r.Body.(*kmsg.JoinGroupRequest)
+	if !b.admitGroup(r, req.Group) {
 		return
 	}
-	b.Groups.Join(r.groupClient(), r.Body.(*kmsg.JoinGroupRequest),
-		func(resp *kmsg.JoinGroupResponse) { r.Respond(resp) })
+
+	// The group has its own copy. A frame that was kept through the rebalance could block the members that it waits for.
+	release := func() {
+		req.Protocols = nil
+		req.UnknownTags = kmsg.Tags{}
+		r.Recycle()
+	}
+	b.Groups.JoinAndRelease(r.groupClient(), req, release, func(resp *kmsg.JoinGroupResponse) { r.Respond(resp) })
 }
 
 // groupClient is who joins, as DescribeGroups will show it.

@@ -119,3 +119,28 @@ func (c *client) repeat(requests []kmsg.Request) {
 		wg.Wait()
 	})
 }
+
+// A rebalance may wait for minutes, and for members whose own requests need memory.
+func TestWaitingJoinsLeaveMemoryToOthers(t *testing.T) {
+	const size = 100 << 10
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, rigOptions{quiet: true, server: func(o *server.Options) { o.InflightBytes = 6 * size }})
+		topic := r.create("t", 1)
+		r.dial().member("g") // It does not join again.
+
+		join := joinRequest("g")
+		join.Protocols[0].Metadata = make([]byte, size)
+		for range 4 {
+			r.dial().repeat([]kmsg.Request{join})
+		}
+		synctest.Wait()
+
+		began := time.Now()
+		write := produceRequest(topic, -1, recordsOf(batch.BuilderOptions{}, size), 0)
+		resp := ask[*kmsg.ProduceResponse](r.dial(), write, 12)
+		wantCode(t, "the write", resp.Topics[0].Partitions[0].ErrorCode, nil)
+		if took := time.Since(began); took > ordinaryWait {
+			t.Errorf("the write took %v", took)
+		}
+	})
+}
