@@ -109,6 +109,7 @@ type Broker struct {
 	leaderless leaderless
 	referrals  referrals
 	catchUp    catchUp
+	frameGrace frameGrace
 	lines      lines // producers that wait for a leader
 	loads      loadWaits
 	failures   failures

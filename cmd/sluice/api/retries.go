@@ -19,6 +19,29 @@ const (
 // coordinator's commit, so that a broker that is merely busy slows its clients instead of rejecting them.
 const ordinaryWait = 100 * time.Millisecond
 
+// shortenedWait replaces ordinaryWait just after a request has waited that long in vain and given up its frame. In a full
+// budget frames may arrive one at a time, so their waits would add up for the producer behind them.
+const shortenedWait = ordinaryWait / 10
+
+// frameGrace chooses between ordinaryWait and shortenedWait. Its times are those of Clock.Steady.
+type frameGrace struct {
+	shortenedUntil atomic.Int64
+}
+
+func (g *frameGrace) at(now time.Duration) time.Duration {
+	if int64(now) < g.shortenedUntil.Load() {
+		return shortenedWait
+	}
+	return ordinaryWait
+}
+
+// expired notes that a request has given up. A shortened wait does not count, because a healthy commit may outlast it.
+func (g *frameGrace) expired(grace, now time.Duration) {
+	if grace == ordinaryWait {
+		g.shortenedUntil.Store(int64(now + ordinaryWait))
+	}
+}
+
 // retries paces the attempts of a request that waits out a delay. A client that got the error instead might pause for seconds.
 type retries struct {
 	clock clock.Clock
@@ -53,7 +76,7 @@ func (t *retries) wait(r *Request) bool {
 	return t.schedule(r, func() { close(paused) }) && r.block(paused)
 }
 
-// whenFrameIsNeeded calls giveUp if a wait outlasts ordinaryWait, the request's frame cannot be parked, and other frames
+// whenFrameIsNeeded calls giveUp if a wait outlasts its frameGrace, the request's frame cannot be parked, and other frames
 // wait for memory. The caller calls stop after its wait; giveUp may still run then.
 func (r *Request) whenFrameIsNeeded(giveUp func()) (stop func()) {
 	b := r.broker
@@ -61,19 +84,21 @@ func (r *Request) whenFrameIsNeeded(giveUp func()) (stop func()) {
 		return func() {}
 	}
 
+	grace := b.frameGrace.at(b.Clock.Steady())
 	var stopped atomic.Bool
 	var check func()
 	check = func() {
 		switch {
 		case stopped.Load() || r.ParkFrame():
 		case r.Conn.BudgetExhausted():
+			b.frameGrace.expired(grace, b.Clock.Steady())
 			giveUp()
 		default:
 			b.Clock.AfterFunc(lastRetryPause, check)
 		}
 	}
 
-	first := b.Clock.AfterFunc(b.atDistance(ordinaryWait), check)
+	first := b.Clock.AfterFunc(b.atDistance(grace), check)
 	return func() {
 		stopped.Store(true)
 		first.Stop()

@@ -42,7 +42,7 @@ func TestWaitingTransactionYieldsItsFrame(t *testing.T) {
 	})
 }
 
-// Twelve connections repeat a write that waits, and the budget has room for about four.
+// Twenty-four connections repeat a write that waits, and the budget has room for about four.
 func TestWaitingWritesLeaveMemoryToOthers(t *testing.T) {
 	const size = 100 << 10
 	transactional := func(w *writer) []kmsg.Request {
@@ -89,7 +89,7 @@ func TestWaitingWritesLeaveMemoryToOthers(t *testing.T) {
 				r, requests := prepare(t)
 				other := r.create("other", 1)
 				r.hold()
-				for range 12 {
+				for range 24 {
 					r.dial().repeat(requests)
 				}
 				time.Sleep(ordinaryWait / 2)
