@@ -29,6 +29,7 @@ type timeout struct {
 	timer           clock.Timer   // nil after stop
 	running, paused time.Duration // what was left of each allowance at since
 	since           time.Duration // monotonic
+	ends            time.Time     // of the running allowance
 	lookups         int           // in progress
 	host            string        // of the last lookup
 }
@@ -36,6 +37,7 @@ type timeout struct {
 func startTimeout(ctx context.Context, c clock.Clock, d time.Duration) (context.Context, *timeout) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	t := &timeout{clock: c, cancel: cancel, running: d, paused: lookupTimeout, since: c.Steady()}
+	t.ends = c.Now().Add(d)
 	t.timer = c.AfterFunc(d, t.expire)
 
 	// Package net calls these hooks, and those of enclosing contexts, for any lookup, also without HTTP.
@@ -66,6 +68,7 @@ func (t *timeout) lookupEnded(httptrace.DNSDoneInfo) {
 func (t *timeout) swapLocked() {
 	t.running, t.paused = t.paused, t.leftLocked()
 	t.since = t.clock.Steady()
+	t.ends = t.clock.Now().Add(t.running)
 	if t.timer != nil {
 		t.timer.Reset(t.running)
 	}
@@ -103,12 +106,13 @@ type dialContext struct {
 	timeout *timeout
 }
 
-// Deadline implements context.Context.
+// Deadline implements context.Context. It must not move before the lookup: net.Dialer reads it twice, and if the second
+// value is later, makes the first a fixed deadline that includes the lookup.
 func (c dialContext) Deadline() (time.Time, bool) {
 	c.timeout.mu.Lock()
 	defer c.timeout.mu.Unlock()
 
-	own := c.timeout.clock.Now().Add(c.timeout.leftLocked())
+	own := c.timeout.ends
 	if outer, ok := c.Context.Deadline(); ok && outer.Before(own) {
 		return outer, true
 	}

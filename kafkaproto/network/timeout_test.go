@@ -65,3 +65,17 @@ func TestLookupsShareALimit(t *testing.T) {
 		t.Fatalf("the second dial returned %v", err)
 	}
 }
+
+// net.Dialer reads the deadline twice before the lookup. If the second is later, it limits the lookup by the first.
+func TestDialTimeoutSetsNoDeadlineForTheLookup(t *testing.T) {
+	ctx, limit := startTimeout(t.Context(), clock.System, time.Hour)
+	defer limit.stop()
+	dialing := dialContext{Context: ctx, timeout: limit}
+
+	first, _ := dialing.Deadline()
+	for range 1000 {
+		if again, _ := dialing.Deadline(); !again.Equal(first) {
+			t.Fatalf("the deadline has moved by %v without a lookup", again.Sub(first))
+		}
+	}
+}
