@@ -246,13 +246,15 @@ func (c *client) underway(ctx context.Context, moves []moveRow) (left int, elsew
 	return left, elsewhere, err
 }
 
-// hasLeaderRacks reports whether the balancer is known to order a topic's replicas, which it does soon after a copy ends.
-func (c *client) hasLeaderRacks(ctx context.Context, topic string) bool {
-	all, err := c.adm.DescribeTopicConfigs(ctx, topic)
-	if err != nil || len(all) == 0 {
+// hasLeaderRacks reports whether the balancer is known to order any topic's replicas, which it does soon after a copy ends.
+func (c *client) hasLeaderRacks(ctx context.Context, topics ...string) bool {
+	all, err := c.adm.DescribeTopicConfigs(ctx, topics...)
+	if err != nil {
 		return false
 	}
-	return slices.ContainsFunc(all[0].Configs, func(s kadm.Config) bool { return s.Key == config.LeaderRacksKey && s.MaybeValue() != "" })
+
+	listsRacks := func(s kadm.Config) bool { return s.Key == config.LeaderRacksKey && s.MaybeValue() != "" }
+	return slices.ContainsFunc(all, func(t kadm.ResourceConfig) bool { return slices.ContainsFunc(t.Configs, listsRacks) })
 }
 
 // brokers are all that are up, or were when the client looked last; at least one.

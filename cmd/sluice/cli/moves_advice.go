@@ -35,8 +35,12 @@ func (e *env) noteBalancer(ctx context.Context, c *client, p kadm.PartitionDetai
 
 // warnOfRejections adds the controller's check of leader racks to a dry run. The protocol cannot validate a reassignment.
 func (e *env) warnOfRejections(ctx context.Context, c *client, moves []moveRow) {
-	byTopic := slices.CompactFunc(slices.Clone(moves), func(a, b moveRow) bool { return a.Topic == b.Topic })
-	if !slices.ContainsFunc(byTopic, func(m moveRow) bool { return c.hasLeaderRacks(ctx, m.Topic) }) {
+	var topics []string
+	for _, m := range moves {
+		topics = append(topics, m.Topic)
+	}
+	slices.Sort(topics)
+	if !c.hasLeaderRacks(ctx, slices.Compact(topics)...) {
 		return
 	}
 
