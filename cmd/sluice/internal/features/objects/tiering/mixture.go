@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/store"
 )
 
 // errMixture rejects a span that cannot join the objects in the bucket (T14). Only a renewal can upload it.
@@ -33,11 +34,25 @@ func (p *partition) checkMixture(f *facts, s span) error {
 	if s.replaces == nil {
 		return nil
 	}
-	u, err := l.Uploadable(s.from, s.to, math.MaxInt64, nil)
-	if err == nil && u.Next == s.to && otherRecords(*s.replaces, s.from, u.Bytes) {
+	return checkReplacement(l, s)
+}
+
+// checkReplacement returns errMixture if the log has other records than the object that a span replaces.
+func checkReplacement(l *store.Log, s span) error {
+	var bytes int64
+	for at := s.from; at < s.to; { // many aborted transactions end an upload early
+		u, err := l.Uploadable(at, s.to, math.MaxInt64, nil)
+		if err != nil || u.Next <= at {
+			return err
+		}
+		at = u.Next
+		bytes += u.Bytes
+	}
+
+	if otherRecords(*s.replaces, s.from, bytes) {
 		return errMixture
 	}
-	return err
+	return nil
 }
 
 // mixes reports whether whole objects cover a bad one, but with other records.

@@ -1,7 +1,9 @@
 package tiering
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -146,4 +149,29 @@ func TestOlderManifestOfCompactedRecordsIsExtendedOnlyIfWhole(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A merged object, or one of an earlier release, can have more aborted transactions than one upload takes.
+func TestRepairComparesAllOfAnObjectWithManyAborts(t *testing.T) {
+	const txns = 33_000
+	withRig(t, func(r *rig) { r.config = store.Config{} }, func(r *rig) {
+		l := r.partition().Log()
+		b := batch.NewBuilder(batch.BuilderOptions{Producer: &batch.Producer{ID: 1, BaseSequence: -1}, Transactional: true})
+		b.Add(batch.Record{Timestamp: 1})
+		data, err := b.Build()
+		r.must(err)
+
+		for _, b := range slices.Repeat([]batch.Batch{data, batch.Control(batch.Abort, 0, 1, 0, 1)}, txns) {
+			_, err := l.Append(b, store.AppendOptions{Producer: producer.CheckOptions{Origin: producer.Coordinator}})
+			r.must(err)
+		}
+		l.Commit(2 * txns)
+
+		for bytes, want := range map[int64]error{l.Size() - 1: errMixture, l.Size(): nil, l.Size() + 1: errMixture} {
+			bad := bucket.Object{Next: 2 * txns, Bytes: bytes}
+			if err := checkReplacement(l, span{to: bad.Next, replaces: &bad}); !errors.Is(err, want) {
+				t.Errorf("%d bytes in the place of %d: %v, want %v", l.Size(), bytes, err, want)
+			}
+		}
+	})
 }
