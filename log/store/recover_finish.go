@@ -346,11 +346,19 @@ func (r *logRecovery) replay(state *producer.State, from kafkaproto.Offset, noSn
 	replay := producerReplay{
 		state: state, from: from, to: r.end, hw: l.HighWatermark(), nowMs: l.store.steady.Millis(), aborted: r.restoreAborted,
 	}
-	if noSnapshot { // The log may name far more producers than were ever known at once.
+	if noSnapshot && !r.crashedBeforeCheckpoint() { // The log may name far more producers than were ever known at once.
 		nowMs := max(l.store.nowMs(), min(replay.nowMs, l.mu.appendedMs))
 		replay.forget = func(before kafkaproto.Offset) { state.ExpireByTimestamp(nowMs, before) }
 	}
 	return replay.run(r.segs)
+}
+
+// crashedBeforeCheckpoint reports whether the log lacks producer state because none was due yet. Each of its producers
+// may then still retry, whatever its timestamps say. Indexes are written before any producer state.
+func (r *logRecovery) crashedBeforeCheckpoint() bool {
+	size := r.l.list.View().LocalSize()
+	crashed := !r.o.clean && !r.o.lost
+	return crashed && r.walked >= size && size <= max(r.l.store.o.CheckpointBytes, defaultCheckpointBytes)
 }
 
 // restoreAborted puts an entry that replay found on the list of its segment. A sealed segment that lacks it becomes partial.

@@ -39,6 +39,7 @@ type logRecovery struct {
 	others  []string // files that belong to no segment
 	// txnsTo is how far the lists of aborted transactions go of segments that were recovered.
 	txnsTo map[*segment.Segment]kafkaproto.Offset
+	walked int64 // bytes of batches that no index covered
 }
 
 // run recovers the log. A corruption error takes it offline and leaves its files as they are.
@@ -244,6 +245,7 @@ func (r *logRecovery) recoverSegment(i int) (stop bool, err error) {
 			return false, r.must.appended(seg.BaseOffset(), from, err)
 		}
 		r.txnsTo[seg] = rec.TxnsTo
+		r.walked += rec.Walked
 		if rec.End < rec.FileSize {
 			if err := r.cut(i, rec); err != nil {
 				return false, err
