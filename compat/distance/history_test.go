@@ -32,6 +32,15 @@ var faults = []struct {
 // resumeWithin bounds the time until every partition takes writes again. The clients wait 2 s for a silent broker.
 const resumeWithin = 10 * time.Second
 
+// deliverWithin bounds the time until every consumer has those writes. A member retries a paused coordinator for up to
+// 30 s, which no other broker can shorten.
+func deliverWithin(fault string) time.Duration {
+	if fault == "pause" {
+		return 45 * time.Second
+	}
+	return 15 * time.Second
+}
+
 // TestHistory strikes each broker in turn, so that the distant one of a layout is both a victim and a part of the quorum.
 func TestHistory(t *testing.T) {
 	t.Parallel()
@@ -53,7 +62,7 @@ func checkHistory(t *testing.T, layout bubble.Layout) {
 	places := []history.Place{{Topic: "t"}, {Topic: "t", Partition: 1}, {Topic: "t", Partition: 2}}
 	load := history.Start(history.Options{Seeds: s.Seeds(), Places: places, Seed: 1, Writers: 2, Rate: 40, Members: 2, Readers: 1})
 	t.Cleanup(func() { load.Stop() })
-	awaitWrites := func(when string) {
+	awaitWrites := func(when string, limit time.Duration) {
 		began, since := time.Now(), load.Moment()
 		s.Poll("writes "+when, func() bool { return len(load.Silent(since)) == 0 })
 		took := time.Since(began)
@@ -61,15 +70,24 @@ func checkHistory(t *testing.T, layout bubble.Layout) {
 		if took > resumeWithin {
 			t.Errorf("want at most %v", resumeWithin)
 		}
+
+		written := load.Moment()
+		for len(load.Undelivered(written)) > 0 {
+			if time.Since(began) > limit {
+				t.Fatalf("%s, a consumer lacks records of %v after %v", when, load.Undelivered(written), limit)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		t.Logf("every consumer had it within %v", time.Since(began))
 	}
 
-	awaitWrites("at the start")
+	awaitWrites("at the start", resumeWithin)
 	for i, f := range faults {
 		end := f.strike(s, s.Brokers[i%len(s.Brokers)])
-		awaitWrites("during the fault " + f.name)
+		awaitWrites("during the fault "+f.name, deliverWithin(f.name))
 		end()
 		s.Healthy()
-		awaitWrites("after the fault " + f.name)
+		awaitWrites("after the fault "+f.name, deliverWithin(f.name))
 	}
 
 	load.StopWriters()
