@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
@@ -77,6 +78,9 @@ func checkSurvivor(t *testing.T) {
 	sent := writer.write(s, 1, 2*time.Second)
 	inUse := dial(s, 3)
 	inUse.fetch(s, "t", 0)
+	withoutAcks := dial(s, 3)
+	_, err := withoutAcks.Write(new(kmsg.RequestFormatter).AppendRequest(nil, &kmsg.ProduceRequest{Version: 9}, 0))
+	s.Must(err)
 
 	s.Brokers[0].Kill()
 	s.Brokers[1].Kill()
@@ -95,6 +99,7 @@ func checkSurvivor(t *testing.T) {
 		t.Errorf("the replica without a leader returns %+v", got)
 	}
 	s.Poll("the topic's writable partition", func() bool { return leaders(inUse.must(s, metadata(8)), "t") == "[3 -1]" })
+	withoutAcks.must(s, metadata(12, "lost"))
 	checkOperator(s)
 }
 

@@ -23,7 +23,7 @@ type referral struct {
 	judgeAt        atomic.Int64 // the steady time from which a fetch judges its followers again
 	carriesRecords atomic.Bool  // The client has sent Produce, Fetch or ShareFetch.
 	misled         atomic.Bool  // The client has produced to a follower while a replica was unreachable.
-	inspects       atomic.Bool  // The client has asked for this broker's own view of the replicas.
+	kept           atomic.Bool  // The client inspects this broker, or would lose writes with acks=0.
 
 	mu             sync.Mutex
 	openedIsolated bool // The client connected although the broker was isolated, so it may know no other.
@@ -34,13 +34,16 @@ type referral struct {
 // note records what a request shows about the connection's use.
 func (c *referral) note(r *Request) {
 	switch req := r.Body.(type) {
-	case *kmsg.ProduceRequest, *kmsg.FetchRequest, *kmsg.ShareFetchRequest:
-		if !c.carriesRecords.Load() {
-			c.carriesRecords.Store(true)
+	case *kmsg.ProduceRequest:
+		c.carriesRecords.Store(true)
+		if req.Acks == 0 {
+			c.kept.Store(true) // A rejected write closes the connection anyway.
 		}
+	case *kmsg.FetchRequest, *kmsg.ShareFetchRequest:
+		c.carriesRecords.Store(true)
 	case *kmsg.MetadataRequest:
 		if ext.Replicas.Has(&req.UnknownTags) {
-			c.inspects.Store(true)
+			c.kept.Store(true)
 		}
 	}
 }
@@ -65,7 +68,7 @@ func (r *Request) dismiss() bool {
 	}
 
 	c := &r.Info().activity.referral
-	if c.inspects.Load() {
+	if c.kept.Load() {
 		return false
 	}
 

@@ -15,7 +15,6 @@ func (b *Broker) referMetadata(r *Request, req *kmsg.MetadataRequest, resp *kmsg
 		return false
 	}
 
-	// Closing a connection that is of use here would lose its writes with acks=0.
 	inUse := r.Info().activity.referral.carriesRecords.Load() && slices.ContainsFunc(resp.Topics, b.keepsPartitionOf)
 	if !inUse && r.dismiss() {
 		return true
