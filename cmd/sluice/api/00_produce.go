@@ -191,6 +191,7 @@ func (op *produceOp) settle(rp *kmsg.ProduceResponseTopicPartition, t *Topic, w 
 	op.mu.Unlock()
 	if w.err != nil {
 		op.refuse(rp, t, w.err, w.perRecord)
+		op.awaitStepDown(rp, t, w.err)
 	} else if wait {
 		op.pending.Add(1)
 		op.timeline.noteWait(!w.p.SoleVoter())

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // retryPause stretches ten attempts over three of a client's periodic Metadata requests. It need not follow the distance.
@@ -24,4 +25,33 @@ func (op *produceOp) paceRetry(t *Topic, partition int32, err error) {
 		op.pending.Add(1)
 		b.Clock.AfterFunc(retryPause, op.done)
 	}
+}
+
+// stepDownWithin covers the two election timeouts after which a leader without a majority has stepped down. No round trip
+// is part of it.
+const stepDownWithin = 2500 * time.Millisecond
+
+// awaitStepDown delays the rejection by a leader that is cut off, until it can name a successor. It must not do so earlier:
+// if its peers returned in time, the client would hold an epoch that never comes. The caller holds a count of op.pending.
+func (op *produceOp) awaitStepDown(rp *kmsg.ProduceResponseTopicPartition, t *Topic, err error) {
+	b := op.b
+	if op.acks != -1 || op.r.Version < 10 || !errors.Is(err, kerr.NotEnoughReplicas) {
+		return
+	}
+	id := t.PartitionID(rp.Partition)
+	if !b.cutOffFrom(id) {
+		return
+	}
+
+	op.pending.Add(1)
+	retries := b.retriesFor(stepDownWithin)
+	var look func()
+	look = func() {
+		if _, notLeader := t.led(rp.Partition); notLeader != nil {
+			op.committed(rp, t, notLeader)
+		} else if !b.cutOffFrom(id) || !retries.schedule(op.r, look) {
+			op.done()
+		}
+	}
+	look()
 }
