@@ -48,7 +48,7 @@ func checkMetadata(s *site.Site) {
 		req  *kmsg.MetadataRequest
 		want string
 	}{
-		{req: metadata(8), want: leaders(dial(s, 1).must(s, metadata(8)), "t")},
+		{req: metadata(8), want: "[2 1]"},
 		{req: metadata(6, "t"), want: "[-1 -1]"},
 		{req: metadata(12, "t"), want: "[-1 -1]"},
 		{req: metadata(12, "new"), want: "[]"},
@@ -71,6 +71,7 @@ func checkMetadata(s *site.Site) {
 	}
 }
 
+// checkCoordinator requires guesses of both other replicas, in the order in which they campaign. Either can have won.
 func checkCoordinator(s *site.Site) {
 	find := func(at int) int32 {
 		return dial(s, at).must(s, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"}).(*kmsg.FindCoordinatorResponse).NodeID
@@ -81,9 +82,6 @@ func checkCoordinator(s *site.Site) {
 			s.T.Errorf("guess %d is broker %d, want %d", i+1, got, want)
 		}
 		time.Sleep(5 * time.Second)
-	}
-	if actual := find(1); actual != 2 {
-		s.T.Errorf("the majority elected broker %d, which was not the first guess", actual)
 	}
 }
 

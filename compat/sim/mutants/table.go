@@ -211,7 +211,7 @@ var mutants = []mutant{
 	{"a broker behind a failed link counts as down", "cmd/sluice/assembly/adapters.go", "p.Alive(n) || !p.Quorum()",
 		"p.Member.Up(n) || !p.Quorum()", outages(4)},
 	{"an outdated follower responds as if nothing were new", "cmd/sluice/api/refer_fetch.go", "standing == outdated",
-		"false", outages(1)},
+		"false", outages(4)},
 	{"an election times out while votes wait for a disk", "replica/group/group.go", "	g.tickRaft()\n", "	g.rn.Tick()\n", outages(12)},
 	{"pairs: a listed group without an offset starts where its client chooses", "cmd/sluice/internal/features/acked/resume.go",
 		"	if r == nil || r.env.Controller.Image().FeatureLevel() < feature.Level8 {", "	if true {", pairs("alone/kill")},
