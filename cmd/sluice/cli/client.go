@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/spare"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/hostwatch"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
@@ -103,7 +104,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &dialer{network: e.surroundings.Network, seeds: e.seeds(props), silence: silence{limit: e.silenceLimit()}}
+	d := &dialer{network: hostwatch.Watch(e.surroundings.Network), seeds: e.seeds(props), silence: silence{limit: e.silenceLimit()}}
 	if d.tls, err = props.tls(e.login.ca); err != nil {
 		return nil, err
 	}

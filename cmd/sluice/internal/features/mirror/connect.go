@@ -20,6 +20,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/hostwatch"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
@@ -30,7 +31,7 @@ import (
 const ClientIDPrefix = "sluice-mirror-"
 
 const (
-	// sourceTimeout bounds connecting to a source broker, and the retries of a request. It holds over 30 round trips
+	// sourceTimeout bounds connecting to a source broker. It holds over 30 round trips
 	// of 150 ms, and a handshake with TLS takes three.
 	sourceTimeout = 5 * time.Second
 	// maxResponseBytes leaves room for the largest batch that can be replicated.
@@ -48,10 +49,15 @@ func connect(n network.Network, name string, s mirrors.Source) (source, error) {
 			return source{}, fmt.Errorf("source broker %.100q is not HOST:PORT", address)
 		}
 	}
+
+	retryFor := sourceTimeout
+	if len(s.Brokers) > 1 { // A dial that times out must leave time for another broker.
+		retryFor *= 2
+	}
 	opts := []kgo.Opt{
 		kgo.MaxVersions(ask.Versions()),
 		kgo.SeedBrokers(s.Brokers...), kgo.ClientID(ClientIDPrefix + name), kgo.DisableClientMetrics(),
-		kgo.RetryTimeout(sourceTimeout), kgo.RequestRetries(3),
+		kgo.RetryTimeout(retryFor), kgo.RequestRetries(3),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.BrokerMaxReadBytes(maxResponseBytes),
 	}
 	var config *tls.Config
@@ -61,7 +67,10 @@ func connect(n network.Network, name string, s mirrors.Source) (source, error) {
 			return source{}, err
 		}
 	}
-	opts = append(opts, kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, n, config, address) }))
+	watched := hostwatch.Watch(n)
+	opts = append(opts, kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
+		return dial(ctx, watched, config, address)
+	}))
 	if s.SASL != nil {
 		mechanism, err := mechanismOf(n, s.SASL)
 		if err != nil {
