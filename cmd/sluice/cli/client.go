@@ -25,6 +25,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/network"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 // defaultPort is what an address without a port means.
@@ -154,7 +155,7 @@ func (c *client) successor(opts ...kgo.Opt) (*client, error) {
 		return nil, usagef("%w", err)
 	}
 	next.adm = kadm.NewClient(next.Client)
-	next.adm.SetTimeoutMillis(int32(c.timeout.Milliseconds()))
+	next.adm.SetTimeoutMillis(units.Millis32(c.timeout))
 
 	c.spares = nil
 	return &next, nil
