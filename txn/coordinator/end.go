@@ -81,6 +81,14 @@ type verifyOutput struct {
 	in  []bool
 }
 
+// rejection returns the error that some partition's write gets, or nil.
+func (o verifyOutput) rejection() *kerr.Error {
+	if slices.Contains(o.in, false) {
+		return kerr.InvalidTxnState
+	}
+	return o.err
+}
+
 func (m *Machine) verify(in *verifyInput) verifyOutput {
 	t, err := m.ours(in.id, in.producer)
 	if err != nil {

@@ -24,7 +24,7 @@ func (m *Machine) serveInTurn(to coord.Ticket, in input, id string, until int64)
 	t := m.ids[id]
 	blocked := isConcurrent(err) && t != nil && t.status.decided()
 	if !blocked || until <= m.now.Steady {
-		m.out.Reply(to, out)
+		m.respond(to, out, err)
 		return
 	}
 

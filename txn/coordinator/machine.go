@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -83,7 +85,8 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 	case *addInput:
 		m.serveInTurn(to, in, in.id, now.Steady+in.patience)
 	case *verifyInput:
-		e.Reply(to, m.verify(in))
+		out := m.verify(in)
+		m.respond(to, out, out.rejection())
 	case *endInput:
 		m.serveInTurn(to, in, in.id, now.Steady+in.patience)
 	case *workInput:
@@ -94,7 +97,8 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 	case *markedInput:
 		e.Reply(to, m.marked(in))
 	case *prepareInput:
-		e.Reply(to, m.prepare(in))
+		err := m.prepare(in)
+		m.respond(to, err, err)
 	case *clientMarkerInput:
 		e.ReplyCurrent(to, m.clientMarker(in))
 	case *reconcileInput:
@@ -112,6 +116,16 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 	}
 	m.handOut()
 	m.out = nil
+}
+
+// respond replies to a producer's request. A final rejection writes nothing, so it waits until a majority confirms the
+// leadership: a deposed coordinator would reject a transaction that a partition's leader has begun at its successor.
+func (m *Machine) respond(to coord.Ticket, out any, err *kerr.Error) {
+	if err == nil || isConcurrent(err) {
+		m.out.Reply(to, out)
+	} else {
+		m.out.ReplyCurrent(to, out)
+	}
 }
 
 // Tick implements coord.Machine.

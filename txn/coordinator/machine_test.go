@@ -191,7 +191,8 @@ func TestNextInTurn(t *testing.T) {
 	b.m.Step(b.now, b.tick, &markedInput{id: "a", decision: work.decision, partitions: work.Partitions}, &e)
 	var none *kerr.Error
 	want(t, "let in", fmt.Sprint(e.Replies), fmt.Sprint([]coord.Reply[any]{
-		{To: first, Out: none}, {To: second, Out: none}, {To: old, Out: kerr.ProducerFenced}, {To: b.tick, Out: []kafkaproto.TopicPartition(nil)},
+		{To: first, Out: none}, {To: second, Out: none}, {To: old, Out: kerr.ProducerFenced, Current: true},
+		{To: b.tick, Out: []kafkaproto.TopicPartition(nil)},
 	}))
 	want(t, "records", len(e.Entries), 3)
 	d := b.do(&describeInput{"a"}).(*Description)
