@@ -63,7 +63,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-volume bench-full bench-distance bench-zones bench-readme diff compat chaos xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-volume bench-full bench-distance bench-zones bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -228,6 +228,12 @@ diff: ## responses compared field by field with those recorded from Apache Kafka
 
 chaos: build ## three and five brokers through two minutes of faults (as root: network namespaces, full disks)
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m -v ./compat/chaos
+
+drill: $(if $(SLUICE_BIN),,build) ## how long real clients wait in each failure of a broker, as root, in 20 minutes (DRILL="-systems kafka,sluice -faults kill")
+	SLUICE_BIN=$(abspath $(or $(SLUICE_BIN),$(BIN))) compat/drill/run $(DRILL)
+
+drill-short: DRILL = -faults isolate -watch 15s -grace 90s -apps '^([a-z-]+|franz-go.rack|java.share)$$'
+drill-short: drill ## each client must write and read while its broker is cut off from its peers (as root; about a minute)
 
 xa: build ## two-phase commit with Postgres through kill -9 of each participant (needs Debian's postgresql)
 	cd compat/xa && $(GO) vet ./... && SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -v .

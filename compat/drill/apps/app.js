@@ -1,0 +1,36 @@
+// The drill's applications on KafkaJS. See ../doc.go.
+const readline = require('readline')
+const { Kafka } = require('kafkajs')
+
+const tuned = {
+  client: { requestTimeout: 2000 },
+  producer: { metadataMaxAge: 3000 },
+  consumer: { sessionTimeout: 6000, heartbeatInterval: 1000, maxWaitTimeInMs: 500, retry: { retries: 0 } },
+}
+
+// Starts an application, and returns its function that sends a number.
+async function start(brokers, topic, groupId) {
+  const settings = topic.includes('.tuned') ? tuned : {}
+  const kafka = new Kafka({ brokers, clientId: topic, ...settings.client })
+
+  const consumer = kafka.consumer({ groupId, ...settings.consumer })
+  await consumer.connect()
+  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.run({ eachMessage: async ({ message }) => console.log(`${topic} read ${message.value}`) })
+
+  const producer = kafka.producer(settings.producer)
+  await producer.connect()
+  return n => producer.send({ topic, messages: [{ partition: n % 3, value: n }] }).then(
+    () => console.log(`${topic} sent ${n}`),
+    error => console.log(`${topic} failed ${n} ${error.message}`))
+}
+
+async function main(brokers, ...apps) {
+  const senders = await Promise.all(apps.map(app => start(brokers.split(','), ...app.split(','))))
+  for await (const n of readline.createInterface({ input: process.stdin })) {
+    senders.forEach(send => send(n))
+  }
+  process.exit()
+}
+
+main(...process.argv.slice(2))

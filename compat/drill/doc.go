@@ -1,0 +1,24 @@
+// Package drill measures how long applications wait when a broker of Sluice or Apache Kafka fails. The script run installs the
+// clients and starts the test, which needs root:
+//
+//	make drill DRILL="-systems kafka,sluice -faults kill,isolate -apps '^(java|sarama)$'"
+//
+// Each fault gets a new cluster, with a network namespace for each broker. Broker 3 fails. It leads one of the three partitions
+// of each application, coordinates its group and transactions, and is its first bootstrap server. -roles selects among these.
+//
+// An application writes to its own topic and reads it in a group. Its name is a client, followed by options after dots:
+//
+//	rack   reads from the rack of broker 3
+//	848    uses the consumer group protocol of KIP-848
+//	share  reads in a share group
+//	view   reads NAME.out, a view of its topic
+//	txn    writes in transactions, and reads committed records
+//	tuned  has the settings of docs/develop/failures.md
+//
+// Otherwise clients have their defaults, except for acks=all. One program runs all applications of a language. Its arguments are
+// the bootstrap servers, and NAME,GROUP,TRANSACTIONAL_ID for each application. For each number N on its standard input, every
+// application sends N to partition N modulo 3. The program prints "NAME sent N", "NAME failed N ERROR" and "NAME read N",
+// and exits at the end of its input.
+//
+// Goroutines: one that writes the numbers, and one that reads the output of each program. The test's cleanup waits for them.
+package drill
