@@ -63,7 +63,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-volume bench-full bench-distance bench-zones bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-volume bench-full bench-distance bench-zones bench-age bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -220,6 +220,10 @@ bench-distance: $(if $(SLUICE_BIN),,build) ## three brokers of each, 1, 30 and 7
 bench-zones: $(if $(SLUICE_BIN),,build) $(SEAWEEDFS)/installed ## replication between three zones, directly and through the bucket, as root, in 6 minutes (BENCH="-only steady")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) bin/bench -zones $(BENCH)
+
+bench-age: $(if $(SLUICE_BIN),,build) ## CPU and heap after one and ten weeks of history; fails if they grow too much (BENCH="-age-scale 0.05")
+	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -age $(BENCH)
 
 bench-readme: bench-manual
 

@@ -19,6 +19,8 @@
 //
 // With -distances, the driver runs in a network namespace of its own, and delays the packets between the brokers.
 //
+// With -age, it compares two Sluice clusters that differ only in the length of their history.
+//
 // With SLUICE_BIN set to a broker binary, a run compiles nothing. It must start within the repository.
 //
 // CPU seconds per GB hold on a noisy machine; rates and latencies are only worth their ratio. The
@@ -63,6 +65,7 @@ type settings struct {
 	kafka, apart, manual     bool
 	zones                    bool
 	distances                distances
+	age                      ageSettings
 	full                     fullSettings
 	sustained                sustainedSettings
 	steady                   steadySettings
@@ -89,6 +92,7 @@ func parse(args []string) (settings, error) {
 	f.Duration("within", 0, "ignored, because -manual has no optional parts")
 	f.Var(&s.distances, "distances", "run the cases at a distance, with these round trips between brokers: milliseconds, with commas")
 	f.BoolVar(&s.zones, "zones", false, "compare direct replication with replication through the bucket, with a network namespace per zone")
+	s.age.register(f)
 	s.full.register(f)
 	s.sustained.register(f)
 	s.steady.register(f)
@@ -123,6 +127,9 @@ func compare(args []string) error {
 	path, err := buildSluice(s.dir)
 	if err != nil {
 		return err
+	}
+	if s.age.on {
+		return s.runAge(path)
 	}
 	if s.zones {
 		return s.runZones(path, only)

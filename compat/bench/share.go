@@ -49,12 +49,13 @@ func (o loadOptions) configureGroup(key, value string) error {
 }
 
 // shareConsumer joins the group that has the topic's name. It calls fail if the broker rejects an acknowledgement.
-func (o loadOptions) shareConsumer(fail func(error)) (*kgo.Client, error) {
-	return o.newClient(kgo.ShareGroup(o.Topic), kgo.ConsumeTopics(o.Topic), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+func (o loadOptions) shareConsumer(fail func(error), opts ...kgo.Opt) (*kgo.Client, error) {
+	opts = append(opts, kgo.ShareGroup(o.Topic), kgo.ConsumeTopics(o.Topic), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 		if err := results.Error(); err != nil {
 			fail(fmt.Errorf("acknowledge: %w", err))
 		}
 	}))
+	return o.newClient(opts...)
 }
 
 // consumeShared measures how fast Members consumers accept a backlog of Records, for at most Spell. The measurement
