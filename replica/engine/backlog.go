@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/replica/group"
@@ -36,7 +34,7 @@ type backlog struct {
 
 // lags reports whether a follower has not been up to date within the last second. The caller holds mu and leads.
 func (r *replicated) lags(id uint64) bool {
-	ev := r.evidence[id]
+	ev := r.followers.get(id).evidence
 	return ev == nil || r.ticks >= ev.validTo
 }
 
@@ -62,20 +60,18 @@ func (r *replicated) beginBacklog(to uint64, m *transport.Message) {
 		r.dropHeld(to)
 		return
 	}
-	if r.backlogs[to] != nil {
+	if r.followers.get(to).backlog != nil {
 		return
 	}
 
-	if r.backlogs == nil {
-		r.backlogs = make(map[uint64]*backlog)
-	}
-	r.backlogs[to] = &backlog{lane: lane{r: r, to: to}, window: r.e.windows.of(r.nodes[to]), written: r.p.written.Load()}
+	f := r.followers.edit(to)
+	f.backlog = &backlog{lane: lane{r: r, to: to}, window: r.e.windows.of(r.nodes[to]), written: r.p.written.Load()}
 }
 
 // endBacklog returns a follower's part of the window. The caller holds mu.
 func (r *replicated) endBacklog(to uint64) {
-	if b := r.backlogs[to]; b != nil {
-		delete(r.backlogs, to)
+	if b := r.followers.get(to).backlog; b != nil {
+		r.followers.edit(to).backlog = nil
 		b.window.release(b.lane, everything)
 	}
 }
@@ -83,15 +79,15 @@ func (r *replicated) endBacklog(to uint64) {
 // dropBacklog discards the pieces of a follower that cannot acknowledge them, because they would occupy the window until
 // they expire. The caller holds mu.
 func (r *replicated) dropBacklog(to uint64) {
-	if r.backlogs[to] != nil {
+	if r.followers.get(to).backlog != nil {
 		r.dropHeld(to)
 	}
 }
 
 // holdsTooMuch reports whether an append is beyond what a backlog may hold in memory. The caller holds mu, and has held appends.
 func (r *replicated) holdsTooMuch(to uint64, m *transport.Message) bool {
-	b := r.backlogs[to]
-	return b != nil && m.Raft.Index > r.held[to][0].Raft.Index+b.window.heldShare()
+	f := r.followers.get(to)
+	return f.backlog != nil && m.Raft.Index > f.held[0].Raft.Index+f.backlog.window.heldShare()
 }
 
 // commitsNeed reports whether writes wait for a follower, because too few other voters are available. Its backlog is then
@@ -102,8 +98,8 @@ func (r *replicated) commitsNeed(to uint64) bool {
 		switch {
 		case p.ID == to:
 			votes = true
-		case r.e.isDead(p.Node) || r.unfit[p.ID] || !r.hasRoom(p.Node):
-		case r.backlogs[p.ID] == nil || p.ID < to: // Of two followers that lag, the first is exempt.
+		case r.e.isDead(p.Node) || r.followers.get(p.ID).unfit || !r.hasRoom(p.Node):
+		case r.followers.get(p.ID).backlog == nil || p.ID < to: // Of two followers that lag, the first is exempt.
 			available++
 		}
 	}
@@ -131,7 +127,7 @@ func (b *backlog) passed(m *transport.Message) {
 // takeTurn sends a piece to a follower that has waited for the window, and passes the turn on.
 func (l lane) takeTurn(w *window) {
 	l.r.do(func(*group.Group) {
-		if b := l.r.backlogs[l.to]; b != nil {
+		if b := l.r.followers.get(l.to).backlog; b != nil {
 			b.hasTurn = true
 			l.r.sendHeld(l.to)
 			b.hasTurn = false
@@ -142,7 +138,7 @@ func (l lane) takeTurn(w *window) {
 
 // acknowledgeBacklog frees the window of what a follower has synced, or has rejected. The caller holds mu.
 func (r *replicated) acknowledgeBacklog(m *pb.Message) {
-	b := r.backlogs[m.From]
+	b := r.followers.get(m.From).backlog
 	switch {
 	case b == nil || m.Type != pb.MsgAppResp:
 	case m.Reject:
@@ -154,23 +150,24 @@ func (r *replicated) acknowledgeBacklog(m *pb.Message) {
 
 // tickBacklogs ends the backlogs of followers that have caught up. The caller holds mu.
 func (r *replicated) tickBacklogs() {
-	if len(r.backlogs) == 0 { // at nearly every tick
-		return
-	}
-
 	var ended []uint64
-	for to, b := range r.backlogs {
-		_, member := r.nodes[to]
+	for _, f := range r.followers {
+		b := f.backlog
+		if b == nil {
+			continue
+		}
+
+		_, member := r.nodes[f.id]
 		switch {
-		case len(r.held[to]) > 0:
-		case member && r.g.Role().Leading && r.lags(to):
+		case len(f.held) > 0:
+		case member && r.g.Role().Leading && r.lags(f.id):
 			// Credit that is saved while the follower does not respond would let a burst through.
 			b.credit, b.written = 0, r.p.written.Load()
 		default:
-			ended = append(ended, to)
+			ended = append(ended, f.id)
 		}
 	}
-	slices.Sort(ended) // a simulation repeats itself
+
 	for _, to := range ended {
 		r.endBacklog(to)
 	}

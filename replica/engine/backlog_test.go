@@ -128,7 +128,7 @@ func TestBacklogHoldsOnlyItsShareOfEntries(t *testing.T) {
 		var most atomic.Int64
 		returnFollower(t, f, p, 16<<10, 1000, shrink, func(*transport.Message) {
 			var held int64
-			for _, m := range r.held[30] {
+			for _, m := range r.followers.get(30).held {
 				held += int64(len(m.Raft.Entries))
 			}
 			most.Store(max(most.Load(), held))

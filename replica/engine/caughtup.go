@@ -32,7 +32,8 @@ type evidence struct {
 
 // noteResponse records that a follower is running. The caller holds mu.
 func (r *replicated) noteResponse(m *pb.Message) {
-	if ev := r.evidence[m.From]; ev != nil && (m.Type == pb.MsgHeartbeatResp || m.Type == pb.MsgAppResp && !m.Reject) {
+	ev := r.followers.get(m.From).evidence
+	if ev != nil && (m.Type == pb.MsgHeartbeatResp || m.Type == pb.MsgAppResp && !m.Reject) {
 		ev.responded = true
 	}
 }
@@ -40,10 +41,10 @@ func (r *replicated) noteResponse(m *pb.Message) {
 // hasCaughtUp updates the evidence of a follower at a tick and returns the verdict, with the session for which it holds.
 // The caller holds mu and leads.
 func (r *replicated) hasCaughtUp(id uint64, p *group.Progress) (caughtUp bool, session uint64) {
-	ev := r.evidence[id]
+	ev := r.followers.get(id).evidence
 	if ev == nil {
 		ev = &evidence{responded: p.Match > 0}
-		r.evidence[id] = ev
+		r.followers.edit(id).evidence = ev
 	}
 	if ev.responded {
 		if now := r.e.session(r.nodes[id]); now != ev.session {
@@ -56,7 +57,7 @@ func (r *replicated) hasCaughtUp(id uint64, p *group.Progress) (caughtUp bool, s
 		ev.validTo = r.ticks + caughtUpTicks
 	}
 	eligible := !r.failover.Enabled || r.g.Peer() == 0 || r.bothEligible()
-	return (current || advanced && r.ticks < ev.validTo) && !p.Learner && !r.unfit[id] && eligible, ev.session
+	return (current || advanced && r.ticks < ev.validTo) && !p.Learner && !r.followers.get(id).unfit && eligible, ev.session
 }
 
 // session counts how often a broker has come up.

@@ -126,7 +126,7 @@ func (r *replicated) survey(p headroom.Priority, accepted int64) spaceSurvey {
 		usable := buf[:0]
 		for _, id := range voters {
 			node, known := r.nodes[id]
-			if !known || r.unfit[id] || r.e.isDead(node) {
+			if !known || r.followers.get(id).unfit || r.e.isDead(node) {
 				continue
 			}
 			if limit := r.e.creditOf(node, p); accepted <= limit {

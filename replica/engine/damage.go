@@ -87,10 +87,7 @@ func (p *Partition) Unfit(replica uint64) {
 
 // setUnfit is Unfit. The caller holds mu.
 func (r *replicated) setUnfit(replica uint64) {
-	if r.unfit == nil {
-		r.unfit = make(map[uint64]bool)
-	}
-	r.unfit[replica] = true
+	r.followers.edit(replica).unfit = true
 }
 
 // Spare is Unfit of a damaged replica, and tells whether the partition can do without what that has: this broker is
@@ -147,7 +144,7 @@ func (r *replicated) maySpare(replica, term uint64) error {
 	sound := make(map[uint64]bool)
 	r.g.Progress(func(id uint64, p group.Progress) {
 		node, known := r.nodes[id]
-		sound[id] = known && id != replica && !r.unfit[id] && !r.e.isDead(node) && p.Match >= p.Commit
+		sound[id] = known && id != replica && !r.followers.get(id).unfit && !r.e.isDead(node) && p.Match >= p.Commit
 	})
 	conf := r.g.Conf()
 	for _, voters := range [][]uint64{conf.Voters, conf.VotersOutgoing} {
@@ -167,8 +164,8 @@ func (r *replicated) maySpare(replica, term uint64) error {
 
 // hearOf takes note of who speaks: an unusable replica does not, until it was restarted. The caller holds mu.
 func (r *replicated) hearOf(id uint64) {
-	if r.unfit[id] {
-		delete(r.unfit, id)
+	if r.followers.get(id).unfit {
+		r.followers.edit(id).unfit = false
 		r.rouse()
 		r.idle = 0 // the next ticks look at who is in sync
 	}
@@ -177,8 +174,8 @@ func (r *replicated) hearOf(id uint64) {
 // fit leaves out the brokers whose replicas are unfit. The caller holds mu.
 func (r *replicated) fit(nodes []kafkaproto.NodeID) []kafkaproto.NodeID {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n kafkaproto.NodeID) bool {
-		for id := range r.unfit {
-			if node, known := r.nodes[id]; known && node == n {
+		for _, f := range r.followers {
+			if node, known := r.nodes[f.id]; f.unfit && known && node == n {
 				return true
 			}
 		}

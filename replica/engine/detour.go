@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -24,15 +22,16 @@ func (e *Engine) SetDetour(d Detour) { e.detour.Store(&d) }
 // detects only a loss after the delivery, or a stalled follower. It is well below stalledTicks.
 const detourTicks = 25
 
-// detours is a leader's state for the followers that may be reached by the detour. The group's lock guards it.
+// detours describes the values of followerState.detour. The group's lock guards it.
 type detours struct {
-	term      uint64
-	followers []*detoured
+	term  uint64 // in which they were created
+	count int
 }
 
 // detoured is one follower.
 type detoured struct {
 	id     uint64
+	rank   int    // its position in the order of creation, in which setDetour recalls
 	last   uint64 // the index of the last entry that took the detour; 0 after a recall
 	oldest logEnd // an index that it has yet to acknowledge, and since when
 	resume uint64 // entries go directly until it has acknowledged this index
@@ -48,7 +47,15 @@ func (r *replicated) setDetour(on bool) {
 	case on && r.detours == nil:
 		r.detours = new(detours)
 	case !on && r.detours != nil:
-		for _, f := range r.detours.followers {
+		ranked := make([]*detoured, r.detours.count)
+		for _, f := range r.followers {
+			if f.detour != nil {
+				ranked[f.detour.rank] = f.detour
+				f.detour = nil
+			}
+		}
+
+		for _, f := range ranked {
 			r.recall(f)
 		}
 		r.detours = nil
@@ -60,14 +67,17 @@ func (r *replicated) detouredOf(id uint64) *detoured {
 	d := r.detours
 	if term := r.g.Role().Term; term != d.term {
 		*d = detours{term: term}
-	}
-	if i := slices.IndexFunc(d.followers, func(f *detoured) bool { return f.id == id }); i >= 0 {
-		return d.followers[i]
+		for _, f := range r.followers {
+			f.detour = nil
+		}
 	}
 
-	f := &detoured{id: id}
-	d.followers = append(d.followers, f)
-	return f
+	f := r.followers.edit(id)
+	if f.detour == nil {
+		f.detour = &detoured{id: id, rank: d.count}
+		d.count++
+	}
+	return f.detour
 }
 
 // divert reports whether it has disposed of an append, which otherwise goes directly. The caller holds mu.
@@ -101,8 +111,10 @@ func (r *replicated) divert(to uint64, m *transport.Message) bool {
 // mayDetour is false whenever a delay would hold up more than this partition's writes, or prolong a follower's recovery.
 func (r *replicated) mayDetour(f *detoured, p *group.Progress) bool {
 	node, member := r.nodes[f.id]
-	keepsUp := p.Replicating && !p.Learner && p.Match >= f.resume && !r.lags(f.id) && len(r.held[f.id]) == 0 && r.backlogs[f.id] == nil
-	if !member || !keepsUp || r.unfit[f.id] || !r.e.lives(node) {
+	state := r.followers.get(f.id)
+	queued := len(state.held) > 0 || state.backlog != nil
+	keepsUp := p.Replicating && !p.Learner && p.Match >= f.resume && !r.lags(f.id) && !queued
+	if !member || !keepsUp || state.unfit || !r.e.lives(node) {
 		return false
 	}
 	reconfigures := r.changeAt > r.g.Commit() || len(r.g.Conf().VotersOutgoing) > 0

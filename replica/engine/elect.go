@@ -68,7 +68,7 @@ func (r *replicated) handTo(n kafkaproto.NodeID, fn func(error)) {
 	begin := func(g *group.Group) bool {
 		h := handover{until: r.ticks + quietAfter, fn: fn}
 		g.Progress(func(id uint64, p group.Progress) {
-			if r.nodes[id] == n && id != r.self && !p.Learner && !r.unfit[id] && r.hasRoom(n) && r.isNear(id, &p) {
+			if r.nodes[id] == n && id != r.self && !p.Learner && !r.followers.get(id).unfit && r.hasRoom(n) && r.isNear(id, &p) {
 				h.to = id
 			}
 		})

@@ -149,7 +149,7 @@ func (r *replicated) peerFailed(peer uint64) bool {
 	if !known || r.e.isDead(node) || r.ticks-f.progressAt > limit {
 		return true
 	}
-	return role.Leading && (r.unfit[peer] || r.e.isStopping(node) || !r.hasRoom(node) && !r.e.Full())
+	return role.Leading && (r.followers.get(peer).unfit || r.e.isStopping(node) || !r.hasRoom(node) && !r.e.Full())
 }
 
 func (r *replicated) progressOf(replica uint64) (found group.Progress) {
@@ -226,7 +226,7 @@ func (r *replicated) mayChangeVoters(promote []uint64) bool {
 	}
 	return !slices.ContainsFunc(slices.Concat(promote, []uint64{r.g.Peer()}), func(id uint64) bool {
 		node, known := r.nodes[id]
-		return known && (r.e.isDead(node) || r.e.isStopping(node) || r.unfit[id] ||
+		return known && (r.e.isDead(node) || r.e.isStopping(node) || r.followers.get(id).unfit ||
 			r.failover.Enabled && !r.hasRoom(node) && !r.e.Full() || r.progressOf(id).Match < r.g.ConfIndex())
 	})
 }

@@ -69,7 +69,7 @@ func (r *replicated) note() {
 		}
 		n.caughtUp, n.session = r.hasCaughtUp(id, &p)
 		if p.Match < p.LastIndexHere {
-			n.behind = time.Duration(r.ticks-r.caughtAt[id]) * tickEvery
+			n.behind = time.Duration(r.ticks-r.followers.get(id).caughtAt) * tickEvery
 		}
 		r.seen.all = append(r.seen.all, n)
 	})

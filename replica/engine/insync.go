@@ -69,18 +69,19 @@ func (r *replicated) lookAtLag(after *after) {
 	r.g.Progress(func(id uint64, p group.Progress) {
 		last, committed = p.LastIndexHere, p.Commit
 		node, known := r.nodes[id]
-		if id == r.self || !r.unfit[id] && p.Match >= r.lastAt && r.lastAt > 0 { // what an unfit one once had does not count
-			r.caughtAt[id] = r.ticks
+		f := r.followers.edit(id)
+		if id == r.self || !f.unfit && p.Match >= r.lastAt && r.lastAt > 0 { // what an unfit one once had does not count
+			f.setCaughtAt(r.ticks)
 		}
 		// Under steady load, a follower whose syncs take longer than a tick never passes the test above.
-		if goal := r.goals[id]; !r.unfit[id] && p.Match >= goal.index {
+		if goal := f.goal; !f.unfit && p.Match >= goal.index {
 			if goal.index > 0 {
-				r.caughtAt[id] = max(r.caughtAt[id], goal.tick)
+				f.setCaughtAt(max(f.caughtAt, goal.tick))
 			}
-			r.goals[id] = logEnd{index: last, tick: r.ticks}
+			f.goal = logEnd{index: last, tick: r.ticks}
 		}
 		if id == r.self || p.Active {
-			r.heardAt[id] = r.ticks
+			f.heardAt = r.ticks
 		}
 		if known && r.isInSync(id, &p) {
 			in[node] = true
@@ -93,8 +94,8 @@ func (r *replicated) lookAtLag(after *after) {
 }
 
 func (r *replicated) isInSync(id uint64, p *group.Progress) bool {
-	at, ok := r.caughtAt[id]
-	return ok && !p.Learner && !r.unfit[id] && r.ticks-at <= r.e.lagTicks
+	f := r.followers.get(id)
+	return f.caught && !p.Learner && !f.unfit && r.ticks-f.caughtAt <= r.e.lagTicks
 }
 
 // admitVoters adds promoted replicas to the ISR without waiting for the next tick. The quorum has risen, so acks=all

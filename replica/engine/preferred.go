@@ -28,7 +28,7 @@ func (r *replicated) ahead() []Replica {
 
 // couldLead reports whether another replica could take over once it has caught up.
 func (r *replicated) couldLead(m Replica) bool {
-	return m.ID != r.self && !m.Learner && !r.unfit[m.ID] && r.e.lives(m.Node) && r.hasRoom(m.Node)
+	return m.ID != r.self && !m.Learner && !r.followers.get(m.ID).unfit && r.e.lives(m.Node) && r.hasRoom(m.Node)
 }
 
 // yields reports whether a replica that is to lead instead of this one could. The caller holds mu and leads.

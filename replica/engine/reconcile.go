@@ -89,7 +89,7 @@ func (r *replicated) reconcile() {
 	}
 	var changes []pb.ConfChangeSingle
 	for _, id := range promote {
-		r.caughtAt[id] = r.ticks // At a distance, lookAtLag would see that only after the promotion.
+		r.followers.edit(id).setCaughtAt(r.ticks) // At a distance, lookAtLag would see that only after the promotion.
 		changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeAddNode, NodeID: id})
 	}
 	for _, id := range demote {
@@ -173,7 +173,7 @@ func (r *replicated) successor() uint64 {
 	best, at, most, room := uint64(0), 0, uint64(0), false
 	r.g.Progress(func(id uint64, p group.Progress) {
 		i := slices.IndexFunc(r.target, func(m Replica) bool { return m.ID == id && !m.Learner })
-		if id == r.self || i < 0 || p.Learner || !p.Active || r.unfit[id] || r.e.isDead(r.nodes[id]) {
+		if id == r.self || i < 0 || p.Learner || !p.Active || r.followers.get(id).unfit || r.e.isDead(r.nodes[id]) {
 			return
 		}
 		has := r.hasRoom(r.nodes[id]) && r.isNear(id, &p)

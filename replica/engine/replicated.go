@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -85,10 +84,6 @@ type replicated struct {
 	ticks     int                          // since the start
 	ledSince  int                          // the tick at which this replica began to lead
 	wayAt     int                          // the tick from which on it may make way for another again
-	caughtAt  map[uint64]int               // of a leader: when each replica was seen to have everything
-	heardAt   map[uint64]int               // and when it was last heard of, to an election timeout
-	unfit     map[uint64]bool              // of a leader: replicas that are out of use
-	goals     map[uint64]logEnd            // of a leader: the log end that each replica is to reach next
 	lastAt    uint64                       // the last index at the tick before
 	commits   commitHistory                // of a leader
 	changeAt  uint64                       // of a leader: up to which entry a change of the configuration may be under way
@@ -96,23 +91,19 @@ type replicated struct {
 	unsettled unsettled
 	shortage  shortage
 	debt      debt
-	countTo   uint64         // of a leader: a commit does not tell how many have what is up to there
-	shipped   map[uint64]int // of a leader: the tick at which each snapshot transfer times out
-	fetching  bool           // files are on their way here
+	countTo   uint64 // of a leader: a commit does not tell how many have what is up to there
+	fetching  bool   // files are on their way here
 	election  election
 	failover  failover
-	evidence  map[uint64]*evidence // of a leader
-	spare     inbox                // what a round took
+	followers followerStates
+	spare     inbox // what a round took
 
 	placeEpoch kafkaproto.LeaderEpoch // of a managed group: the term that target is for
 	asked      []question             // of Confirm, by id
 	askedID    uint64                 // of the last round of them
 	pointer    *question              // of CommitRemote
 	handovers  []handover
-	held       map[uint64][]transport.Message // for replicas that are throttled or lag, until they may be sent
-	backlogs   map[uint64]*backlog            // of the followers that lag
-	transfers  map[uint64]*transfer           // to the learners of the current configuration
-	detours    *detours                       // nil without Spec.Detour
+	detours    *detours // nil without Spec.Detour
 }
 
 type proposal struct {
@@ -126,8 +117,7 @@ type proposal struct {
 
 // newReplicated puts the log into its replicated form and makes the group.
 func (e *Engine) newReplicated(p *Partition, s *Spec) (*replicated, error) {
-	r := &replicated{p: p, e: e, managed: s.Managed, nodes: make(map[uint64]kafkaproto.NodeID),
-		shipped: make(map[uint64]int)}
+	r := &replicated{p: p, e: e, managed: s.Managed, nodes: make(map[uint64]kafkaproto.NodeID)}
 	r.mu.r, r.self = r, s.replicaOn(e.self)
 	if r.self == 0 {
 		return nil, fmt.Errorf("open %s: broker %d has no replica of it", p.tp, e.self)
@@ -410,7 +400,7 @@ func (r *replicated) publishRoles(out *group.Output, after *after) {
 		if out.Role.Ready && !out.RoleChanged {
 			r.admitVoters(after)
 		}
-		maps.DeleteFunc(r.transfers, func(id uint64, _ *transfer) bool { return !r.throttles(id) })
+		r.endTransfers()
 		after.add(r.p.wake)
 	}
 	if out.RoleChanged {
@@ -420,14 +410,17 @@ func (r *replicated) publishRoles(out *group.Output, after *after) {
 			lead.Leader = node
 		}
 		if lead.Leading {
-			r.caughtAt, r.lastAt, r.ledSince = make(map[uint64]int), 0, r.ticks
+			r.lastAt, r.ledSince = 0, r.ticks
 			r.commits.reset(commitPoint{index: r.g.Tail(), end: out.HighWatermark})
 			r.widening, r.unsettled = widening{}, unsettled{}
 			r.changeAt = 0
-			r.heardAt, r.goals = make(map[uint64]int), make(map[uint64]logEnd)
+			r.followers.resetLag()
 			lead.InSync = r.fit(*r.voters.Load()) // each gets the time of lagTicks to prove it
-			r.g.Progress(func(id uint64, _ group.Progress) { r.caughtAt[id], r.heardAt[id] = r.ticks, r.ticks })
-			r.evidence = make(map[uint64]*evidence)
+			r.g.Progress(func(id uint64, _ group.Progress) {
+				f := r.followers.edit(id)
+				f.setCaughtAt(r.ticks)
+				f.heardAt = r.ticks
+			})
 			r.note()
 		}
 		r.setLeadership(lead, after)

@@ -68,11 +68,18 @@ func (t *transfer) pass(size int64) bool {
 
 // transferTo returns the transfer of entries to a learner. The caller holds mu.
 func (r *replicated) transferTo(id uint64) *transfer {
-	if r.transfers[id] == nil {
-		if r.transfers == nil {
-			r.transfers = make(map[uint64]*transfer)
-		}
-		r.transfers[id] = r.newTransfer(id)
+	f := r.followers.edit(id)
+	if f.transfer == nil {
+		f.transfer = r.newTransfer(id)
 	}
-	return r.transfers[id]
+	return f.transfer
+}
+
+// endTransfers ends the transfers to replicas that are no longer throttled. The caller holds mu.
+func (r *replicated) endTransfers() {
+	for _, f := range r.followers {
+		if f.transfer != nil && !r.throttles(f.id) {
+			f.transfer = nil
+		}
+	}
 }

@@ -56,16 +56,17 @@ func (r *replicated) ship(m pb.Message) {
 	if r.throttles(m.To) {
 		r.transferTo(m.To) // the entries after the snapshot count from now
 	}
-	r.shipped[m.To] = max(r.shipped[m.To], r.ticks+announceTicks)
+	f := r.followers.edit(m.To)
+	f.shipDeadline = max(f.shipDeadline, r.ticks+announceTicks)
 	r.e.transport.Send(node, transport.Message{Group: r.p.id, Raft: m})
 }
 
 // giveUpShipping reports files that nobody fetched. The caller holds mu and leads.
 func (r *replicated) giveUpShipping() {
-	for id, deadline := range r.shipped {
-		if r.ticks > deadline {
-			delete(r.shipped, id)
-			r.g.ReportSnapshot(id, false)
+	for _, f := range r.followers {
+		if f.shipDeadline > 0 && r.ticks > f.shipDeadline {
+			f.shipDeadline = 0
+			r.g.ReportSnapshot(f.id, false)
 		}
 	}
 }
@@ -146,7 +147,7 @@ func (s *shipment) Read(b []byte) (int, error) {
 
 // alive tells that the files are on their way still.
 func (s *shipment) alive() {
-	s.r.do(func(*group.Group) { s.r.shipped[s.to] = s.r.ticks + shipTicks })
+	s.r.do(func(*group.Group) { s.r.followers.edit(s.to).shipDeadline = s.r.ticks + shipTicks })
 }
 
 // Close lets go of the files and tells raft how it went.
@@ -156,7 +157,7 @@ func (s *shipment) Close() error {
 		s.r.seen.noteShipped(s.to, 0)
 	}
 	s.r.do(func(g *group.Group) {
-		delete(s.r.shipped, s.to)
+		s.r.followers.edit(s.to).shipDeadline = 0
 		g.ReportSnapshot(s.to, s.done)
 	})
 	return nil

@@ -75,7 +75,7 @@ func (r *replicated) resignIfStarved() {
 func (r *replicated) hasMedianSuccessor(spare int) bool {
 	conf, running := r.g.Conf(), 0
 	for _, id := range conf.Voters {
-		if node, known := r.nodes[id]; known && id != r.self && !r.unfit[id] && r.e.lives(node) && r.e.canVote(node) {
+		if node, known := r.nodes[id]; known && id != r.self && !r.followers.get(id).unfit && r.e.lives(node) && r.e.canVote(node) {
 			running++
 		}
 	}

@@ -41,10 +41,10 @@ func (r *replicated) status() (all []ReplicaStatus, match []uint64) {
 	r.g.Progress(func(id uint64, p group.Progress) {
 		s := ReplicaStatus{Replica: Replica{ID: id, Node: r.nodes[id], Learner: p.Learner}}
 		if id != r.self && !r.e.lives(s.Node) {
-			s.Silent = time.Duration(r.ticks-r.heardAt[id]) * tickEvery
+			s.Silent = time.Duration(r.ticks-r.followers.get(id).heardAt) * tickEvery
 		}
 		if s.Behind = s.Silent; p.Match < p.LastIndexHere {
-			s.Behind = max(s.Silent, time.Duration(r.ticks-r.caughtAt[id])*tickEvery)
+			s.Behind = max(s.Silent, time.Duration(r.ticks-r.followers.get(id).caughtAt)*tickEvery)
 		}
 		all, match = append(all, s), append(match, p.Match)
 	})

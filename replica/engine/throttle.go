@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -80,24 +79,23 @@ func (r *replicated) send(to uint64, m *transport.Message) {
 		r.beginBacklog(to, m)
 	}
 
-	held := len(r.held[to]) > 0
+	state := r.followers.get(to)
+	held := len(state.held) > 0
 	switch {
 	case !ok:
 		m.Drop()
-	case m.Raft.Type != pb.MsgApp, !held && !r.throttles(to) && r.backlogs[to] == nil, !held && len(m.Raft.Entries) == 0:
+	case m.Raft.Type != pb.MsgApp, !held && !r.throttles(to) && state.backlog == nil, !held && len(m.Raft.Entries) == 0:
 		r.e.transport.Send(node, *m)
 	case held && r.holdsTooMuch(to, m):
 		m.Drop() // The follower rejects the gap, and Raft sends from there again.
 	case len(m.Raft.Entries) > 0: // in their order
-		if r.held == nil {
-			r.held = make(map[uint64][]transport.Message)
-		}
 		piece := int64(backlogPiece)
 		if r.throttles(to) {
 			piece = throttled
 		}
 		r.g.ReadFromLog(m) // a held message must not keep a client's request in memory
-		r.held[to] = append(withoutFrom(r.held[to], m.Raft.Index), transport.Split(*m, piece)...)
+		f := r.followers.edit(to)
+		f.held = append(withoutFrom(f.held, m.Raft.Index), transport.Split(*m, piece)...)
 		r.sendHeld(to)
 	}
 }
@@ -119,8 +117,9 @@ func (r *replicated) throttles(to uint64) bool {
 
 // sendHeld sends a replica what may be sent by now. The caller holds mu.
 func (r *replicated) sendHeld(to uint64) {
-	held, bound := r.held[to], r.throttles(to)
-	b := r.backlogs[to]
+	f := r.followers.edit(to)
+	held, bound := f.held, r.throttles(to)
+	b := f.backlog
 	if b != nil && r.commitsNeed(to) {
 		b = nil
 	}
@@ -138,28 +137,31 @@ func (r *replicated) sendHeld(to uint64) {
 		r.e.transport.Send(r.nodes[to], held[0])
 		held = held[1:]
 	}
-	if r.held[to] = held; len(held) == 0 {
-		delete(r.held, to)
+	if f.held = held; len(held) == 0 {
+		f.held = nil
 	}
 }
 
 // dropHeld discards what is held for a replica. The caller holds mu.
 func (r *replicated) dropHeld(to uint64) {
-	withoutFrom(r.held[to], 0)
-	delete(r.held, to)
+	if held := r.followers.get(to).held; len(held) > 0 {
+		withoutFrom(held, 0)
+		r.followers.edit(to).held = nil
+	}
 	r.endBacklog(to)
 }
 
 // sendAllHeld is a tick for what is held back. The caller holds mu.
 func (r *replicated) sendAllHeld() {
-	if len(r.held) == 0 { // at nearly every tick
-		return
-	}
-	for _, to := range slices.Sorted(maps.Keys(r.held)) {
-		if _, member := r.nodes[to]; member && r.g.Role().Leading && !r.unfit[to] {
-			r.sendHeld(to)
+	for _, f := range r.followers {
+		if len(f.held) == 0 {
+			continue
+		}
+
+		if _, member := r.nodes[f.id]; member && r.g.Role().Leading && !f.unfit {
+			r.sendHeld(f.id)
 		} else {
-			r.dropHeld(to)
+			r.dropHeld(f.id)
 		}
 	}
 }
