@@ -231,10 +231,11 @@ func (t *Topic) check(now int64, version int16, inTxn bool) batch.Check {
 func (op *produceOp) refuse(
 	rp *kmsg.ProduceResponseTopicPartition, t *Topic, err error, perRecord []batch.RecordError,
 ) {
-	op.failed.Store(true)
+	if first := !op.failed.Swap(true); first {
+		op.paceRetry(t, rp.Partition, err)
+	}
 	op.b.Stats.produceFailed(t)
 	op.r.topicRejected(t, err)
-	op.paceRetry(t, rp.Partition, err)
 	op.mu.Lock()
 	defer op.mu.Unlock()
 	if op.answered {

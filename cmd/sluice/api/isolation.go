@@ -25,6 +25,16 @@ func (b *Broker) isolated() bool {
 	return b.Cluster != nil && b.Cluster.Isolated()
 }
 
+// missesActiveBroker reports whether a broker that may know better exists: one that is unheard, but not known to have stopped.
+func (b *Broker) missesActiveBroker() bool {
+	for _, n := range b.Controller.Image().Brokers() {
+		if n.Active() && !b.hears(n.ID) {
+			return true
+		}
+	}
+	return false
+}
+
 // replicasOf returns the brokers of a partition's assignment, in order.
 func (b *Broker) replicasOf(id kafkaproto.PartitionID) []kafkaproto.NodeID {
 	t := b.Controller.Image().TopicByID(id.Topic)

@@ -22,7 +22,7 @@ const (
 type referral struct {
 	judgeAt        atomic.Int64 // the steady time from which a fetch judges its followers again
 	carriesRecords atomic.Bool  // The client has sent Produce, Fetch or ShareFetch.
-	misled         atomic.Bool  // The client has produced to a follower while a replica was unreachable.
+	misledUntil    atomic.Int64 // the steady time until which another write to a follower counts as a retry
 	kept           atomic.Bool  // The client inspects this broker, or would lose writes with acks=0.
 
 	mu             sync.Mutex
@@ -68,7 +68,7 @@ func (r *Request) dismiss() bool {
 	}
 
 	c := &r.Info().activity.referral
-	if c.kept.Load() {
+	if c.kept.Load() || !r.broker.missesActiveBroker() {
 		return false
 	}
 

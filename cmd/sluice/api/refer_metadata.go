@@ -16,7 +16,11 @@ func (b *Broker) referMetadata(r *Request, req *kmsg.MetadataRequest, resp *kmsg
 	}
 
 	inUse := r.Info().activity.referral.carriesRecords.Load() && slices.ContainsFunc(resp.Topics, b.keepsPartitionOf)
-	if !inUse && r.dismiss() {
+
+	// A producer may not have sent its first record yet.
+	lost := func(t kmsg.MetadataResponseTopic) bool { return b.uncertainTopic(t) && !b.keepsPartitionOf(t) }
+	usable := len(req.Topics) > 0 && !slices.ContainsFunc(resp.Topics, lost)
+	if !inUse && !usable && r.dismiss() {
 		return true
 	}
 

@@ -11,6 +11,9 @@ import (
 // retryPause stretches ten attempts over three of a client's periodic Metadata requests. It need not follow the distance.
 const retryPause = 1500 * time.Millisecond
 
+// retryWithin is the longest time between two rejections of one send. It holds retryPause, a client's backoff and any round trip.
+const retryWithin = 10 * time.Second
+
 // paceRetry delays the response to a producer that came to the wrong broker while a replica is unreachable. Its metadata may
 // come from that replica's broker, and its version cannot be told the leader. The caller holds a count of op.pending.
 func (op *produceOp) paceRetry(t *Topic, partition int32, err error) {
@@ -21,7 +24,9 @@ func (op *produceOp) paceRetry(t *Topic, partition int32, err error) {
 	}
 
 	// Most clients refresh their metadata after the first rejection.
-	if op.r.Info().activity.referral.misled.Swap(true) {
+	now := b.Clock.Steady()
+	until := op.r.Info().activity.referral.misledUntil.Swap(int64(now + retryWithin))
+	if int64(now) < until {
 		op.pending.Add(1)
 		b.Clock.AfterFunc(retryPause, op.done)
 	}
