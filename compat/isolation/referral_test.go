@@ -103,6 +103,11 @@ func checkProduce(s *site.Site) {
 		s.T.Errorf("a producer used ten attempts in %v", took)
 	}
 
+	req.Version = 10
+	if hint := conn.must(s, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].CurrentLeader; hint.LeaderEpoch > 0 {
+		s.T.Errorf("version 10 got the guess %+v, which its clients cannot revise", hint)
+	}
+
 	req.Version = 12
 	if hint := conn.must(s, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].CurrentLeader; hint.LeaderID != 2 {
 		s.T.Errorf("the former leader names %+v as its successor, want broker 2", hint)

@@ -107,6 +107,13 @@ func (b *Broker) receivesFrom(leader kafkaproto.NodeID) bool {
 	return (!ok || links.Direct(leader)) && !b.Engine.Full()
 }
 
+// The first versions that get a presumed successor. librdkafka 2.6 uses the ones before, and never accepts a second leader
+// for one epoch, so a wrong guess would stall it until another election.
+const (
+	presumeFromProduce = 11
+	presumeFromFetch   = 17
+)
+
 // presumedSuccessor returns a hint for a partition that this broker led until it was cut off, or else nil. Any next leader
 // has at least that epoch. A broker that is named wrongly rejects the client, which then asks for metadata.
 func (b *Broker) presumedSuccessor(id kafkaproto.PartitionID) *leaderHint {

@@ -58,16 +58,16 @@ func (b *Broker) knownLeader(id kafkaproto.PartitionID) (liveness.Leader, bool) 
 }
 
 // currentLeader is what an answer tells a client whose idea of the leader is old (KIP-951); nil when
-// err is not about that, or nobody is known or presumed to lead.
-func (b *Broker) currentLeader(t *Topic, partition int32, err error) *leaderHint {
+// err is not about that, or nobody is known to lead. With mayPresume, it can be a presumed successor.
+func (b *Broker) currentLeader(t *Topic, partition int32, err error, mayPresume bool) *leaderHint {
 	if t == nil || !errors.Is(err, kerr.NotLeaderForPartition) && !errors.Is(err, kerr.FencedLeaderEpoch) {
 		return nil
 	}
 	lead, ok := b.knownLeader(t.PartitionID(partition))
-	if !ok {
+	if !ok && mayPresume {
 		return b.presumedSuccessor(t.PartitionID(partition))
 	}
-	if b.Peers != nil && lead.Node == b.NodeID && errors.Is(err, kerr.NotLeaderForPartition) {
+	if !ok || b.Peers != nil && lead.Node == b.NodeID && errors.Is(err, kerr.NotLeaderForPartition) {
 		return nil // it is about to hand over
 	}
 	return &leaderHint{node: lead.Node, epoch: lead.Term}

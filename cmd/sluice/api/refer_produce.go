@@ -40,7 +40,7 @@ const stepDownWithin = 2500 * time.Millisecond
 // if its peers returned in time, the client would hold an epoch that never comes. The caller holds a count of op.pending.
 func (op *produceOp) awaitStepDown(rp *kmsg.ProduceResponseTopicPartition, t *Topic, err error) {
 	b := op.b
-	if op.acks != -1 || op.r.Version < 10 || !errors.Is(err, kerr.NotEnoughReplicas) {
+	if op.acks != -1 || op.r.Version < presumeFromProduce || !errors.Is(err, kerr.NotEnoughReplicas) {
 		return
 	}
 	id := t.PartitionID(rp.Partition)
