@@ -30,6 +30,7 @@ type Cleaner struct {
 	pace    pace.Pacer
 	o       atomic.Pointer[Options]
 	from    map[kafkaproto.TopicPartition]kafkaproto.Offset // first dirty offset
+	retryAt time.Duration                                   // monotonic; see endBackoff
 
 	mu   sync.Mutex
 	gone []kafkaproto.TopicPartition // deleted since the last round

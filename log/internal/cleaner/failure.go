@@ -31,15 +31,15 @@ func (c *Cleaner) failed(l Log, err error) bool {
 		return false
 	}
 
-	state := l.State()
-	state.Failed = true
-	state.retryAt = c.env.Clock.Steady() + backoff
+	l.State().Failed = true
+	c.retryAt = c.env.Clock.Steady() + backoff
 	return true
 }
 
-// endBackoff makes a failed log cleanable again once its backoff has passed.
+// endBackoff makes a failed log cleanable again once the backoff of the latest failure of any log has passed.
+// With a backoff each, logs whose passes fail slowly would take turns and starve the others.
 func (c *Cleaner) endBackoff(l Log) {
-	if state := l.State(); state.Failed && c.env.Clock.Steady() >= state.retryAt {
+	if state := l.State(); state.Failed && c.env.Clock.Steady() >= c.retryAt {
 		state.Failed = false
 	}
 }

@@ -72,8 +72,7 @@ func (p Policy) keepsMoreThan(earlier Policy) bool {
 
 // State is what the cleaner remembers about one log. Only its goroutine uses it, except for Replace.
 type State struct {
-	Failed   bool                       // a pass failed, so the log is skipped until retryAt
-	retryAt  time.Duration              // monotonic
+	Failed   bool                       // a pass failed, so the log is skipped until Cleaner.retryAt
 	PassEnd  kafkaproto.Offset          // the current pass reads the records below it
 	verified int64                      // 1 + replaced, as of the last complete pass
 	replaced atomic.Int64               // the number of calls of Replace
