@@ -2,6 +2,7 @@ package keystore
 
 import (
 	"crypto/tls"
+	"errors"
 	"os"
 	"reflect"
 	"slices"
@@ -21,6 +22,7 @@ type Source struct {
 	settings config.TLS
 	files    []os.FileInfo
 	failed   atomic.Bool
+	unread   bool // a file could not be read, which may pass without a change of it
 }
 
 type loaded struct {
@@ -38,6 +40,7 @@ func NewSource(t config.TLS) (*Source, error) {
 }
 
 // Refresh loads the stores if force is set, or if the settings or files have changed since the last attempt.
+// It also repeats an attempt that could not read a file, but returns that error only once.
 func (s *Source) Refresh(t config.TLS, force bool) (reloaded bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,7 +49,8 @@ func (s *Source) Refresh(t config.TLS, force bool) (reloaded bool, err error) {
 	for i, name := range []string{key, chain, t.TruststoreFile} {
 		files[i], _ = os.Stat(name) // Load reports the error.
 	}
-	if !force && reflect.DeepEqual(t, s.settings) && slices.EqualFunc(files, s.files, unchanged) {
+	repeated := !force && reflect.DeepEqual(t, s.settings) && slices.EqualFunc(files, s.files, unchanged)
+	if repeated && !s.unread {
 		return false, nil
 	}
 	s.settings, s.files = t, files
@@ -55,6 +59,10 @@ func (s *Source) Refresh(t config.TLS, force bool) (reloaded bool, err error) {
 		err = t.Validate()
 	}
 	s.failed.Store(err != nil)
+	s.unread = errors.As(err, new(*os.PathError))
+	if repeated && s.unread {
+		return false, nil
+	}
 	if err != nil {
 		return false, err
 	}
