@@ -130,6 +130,9 @@ func TestDynamicListeners(t *testing.T) {
 		n.Restart()
 		n.awaitLog(t, "failed to open a listener")
 		awaitServed(t, mutual, true, with)
+
+		noError(t, occupied.Close())
+		awaitServed(t, login, true, kgo.SASL(plainLogin("new")))
 	})
 }
 

@@ -49,6 +49,7 @@ type clientListeners struct {
 	server *server.Server // nil until start
 	open   map[string]config.Listener
 	used   map[string]bool // the names of all listeners that were opened
+	retry  listenerRetry
 }
 
 func newClientListeners(n *Node) *clientListeners {
@@ -80,10 +81,6 @@ func (c *clientListeners) apply() {
 	if err := c.reconcile(); err != nil {
 		c.logUnopened(err)
 	}
-}
-
-func (c *clientListeners) logUnopened(err error) {
-	c.log.Error("failed to open a listener; it stays closed until the next change of a broker setting or a restart", "error", err)
 }
 
 // wanted returns the listeners that should be open and the dynamic settings that apply to their logins.
@@ -123,15 +120,16 @@ func (c *clientListeners) reconcile() error {
 			"error", loginErr)
 	}
 	c.server.SetAcceptRate(int(layers.BrokerNumber(acceptRateKey)))
+	c.retry.reset()
 	var errs []error
 	for _, l := range wanted {
 		if slices.Contains(c.config.Broker().Listeners, l) {
-			errs = append(errs, c.ensureOpen(l, layers))
+			errs = append(errs, c.openOrRetry(l, layers))
 		}
 	}
 	for _, l := range wanted {
 		if loginErr == nil && !slices.Contains(c.config.Broker().Listeners, l) {
-			if err := c.ensureOpen(l, layers); err != nil {
+			if err := c.openOrRetry(l, layers); err != nil {
 				c.logUnopened(err)
 			}
 		}

@@ -45,6 +45,7 @@ func (n *Node) serve(ctx context.Context) error {
 	if n.cluster != nil {
 		shared = n.cluster.shared
 	}
+	n.listeners.startRetries(n.progress.Load().tasks, n.store.Jobs())
 	if err := n.listeners.start(s, shared); err != nil {
 		return errors.Join(err, s.Close())
 	}
