@@ -21,7 +21,7 @@ func startTransit(env *host.Env) host.Part {
 	guard, ctl := host.Find[*Storage](env.Parts).guard, env.Controller
 	o := transit.Options{
 		Clock: env.Clock, Logger: env.Logger.With("component", "transit"), Random: env.Random, Tasks: env.Tasks, Peers: env.Peers,
-		Raft: env.Engine, Memory: memory.TransitBytes(), Owned: guard.Owned,
+		Raft: env.Engine, Memory: memory.TransitBytes(), Owned: guard.Owned, Jobs: env.Jobs,
 		Rack:   func(id kafkaproto.NodeID) string { return rackOf(ctl.Image(), id) },
 		Active: func() bool { return ctl.Leadership().Ready },
 		InUse:  func() bool { return anyThroughBucket(ctl.Image()) },

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -30,6 +31,7 @@ type Options struct {
 	Logger *slog.Logger
 	Random io.Reader // nil means crypto/rand
 	Tasks  *task.Group
+	Jobs   *jobs.Tracker
 	Peers  *host.Peers
 	Raft   Raft
 	// Memory bounds the bytes of the sections that are sent, and separately of those that are received.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 )
@@ -50,6 +51,7 @@ func (s *sweeper) round(ctx context.Context) time.Duration {
 	done, pause := s.unused >= standbyRounds, sweepEvery
 	if s.Active() {
 		listed, err := s.list(ctx)
+		s.reportListing(err)
 		done = err == nil && len(listed) == 0 && s.unused > 0
 		switch err := s.deleteSeen(ctx, listed); {
 		case err == nil && max(len(listed), len(s.seen)) == sweepBatch:
@@ -65,6 +67,17 @@ func (s *sweeper) round(ctx context.Context) time.Duration {
 		return task.Idle
 	}
 	return pause
+}
+
+func (s *sweeper) reportListing(err error) {
+	if errors.Is(err, errPageFull) || errors.Is(err, bucket.ErrNotOwner) || errors.Is(err, context.Canceled) {
+		err = nil
+	}
+
+	s.Jobs.Report(jobs.Job{Name: "transit_cleanup"}, err)
+	if err != nil {
+		s.Logger.Warn("failed to list the objects in transit; abandoned ones stay until a retry succeeds", "error", err)
+	}
 }
 
 func (s *sweeper) list(ctx context.Context) (keys []string, err error) {
