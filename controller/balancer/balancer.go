@@ -115,6 +115,9 @@ func (b *Balancer) step() {
 		return
 	}
 	lead, cfg := b.o.Controller.Leadership(), b.o.Config.Broker()
+	if !lead.Leading { // The commands that elections interrupt must not add up to a lasting failure.
+		b.o.Jobs.Report(balancing, nil)
+	}
 	b.mu.Lock()
 	out := b.mu.core.step(b.o.Clock.Now(), sight{
 		image: b.o.Controller.Image(), active: lead.Leading && lead.Ready, up: b.o.Peers.Up, leader: b.leader,
@@ -145,6 +148,8 @@ func (b *Balancer) leader(id kafkaproto.PartitionID) kafkaproto.NodeID {
 	return -1
 }
 
+var balancing = jobs.Job{Name: "balancing"}
+
 // done takes the answer to a command. What was refused is decided anew.
 func (b *Balancer) done(res meta.Result, err error) {
 	b.asked.Add(-1)
@@ -160,7 +165,7 @@ func (b *Balancer) done(res meta.Result, err error) {
 			}
 		}
 	}
-	b.o.Jobs.Report(jobs.Job{Name: "balancing"}, failure)
+	b.o.Jobs.Report(balancing, failure)
 }
 
 // tellWithin bounds how long a report may take.
