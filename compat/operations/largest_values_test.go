@@ -232,6 +232,17 @@ func TestLargestValuesOfClients(t *testing.T) {
 	})
 }
 
+// The milliseconds of 30 days are negative in 32 bits, unlike those of the largest duration.
+func TestTimeoutBeyondTheProtocol(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 1)
+		s.Sluice("topic create orders -p 1")
+
+		s.Timeout = 30 * 24 * time.Hour
+		s.Expect(0, "no reassignment in progress", "partition move orders/0 --cancel")
+	})
+}
+
 // commitForever commits offset 2 with the largest retention, which OffsetCommit has up to version 4.
 func commitForever(s *site.Site, group, topic string) {
 	req := kmsg.NewPtrOffsetCommitRequest()
