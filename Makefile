@@ -124,13 +124,19 @@ tidy: ## go.mod and go.sum hold what is imported, no more
 # one goroutine, and the sweeps. kafkaproto/batch runs once, with its invariants.
 SEQUENTIAL_PACKAGES := /(kraft|service/manual|controller/placement|kafkaproto/feature|share/internal/window)$$
 SWEEPS := $(shell sed '/^\#/d' compat/sweeps.txt | paste -sd '|' -)
-RACE_PACKAGES = $(shell $(GO) list ./... | grep -vE '/compat/|/kafkaproto/batch$$|$(SEQUENTIAL_PACKAGES)') ./compat/mainjob
+RACE_OMITTED := /compat/|/kafkaproto/batch$$|$(SEQUENTIAL_PACKAGES)
+# CORE=1 keeps the libraries and the broker's request path. It omits the front ends, the features and their clusters.
+ifdef CORE
+RACE_OMITTED := $(RACE_OMITTED)|/cmd/sluice/(cli|admin|internal/(service|features))(/|$$)
+RACE_SAMPLE_PACKAGES :=
+endif
+RACE_PACKAGES = $(shell $(GO) list ./... | grep -vE '$(RACE_OMITTED)') ./compat/mainjob
 RACE_TEST := $(TEST) -race -timeout 25m
 
 # By default, each test binary sleeps for a second before it exits.
 race: export GORACE ?= atexit_sleep_ms=0
 race race-build: export CGO_ENABLED := 1
-race: ## the tests under the race detector (needs a C compiler)
+race: ## the tests under the race detector (needs a C compiler; CORE=1 omits front ends and features)
 	@$(RACE_TEST) -short -skip '^($(SWEEPS))$$' $(RACE_PACKAGES); status=$$?; \
 	$(RACE_TEST) -tags $(TAG),invariants ./kafkaproto/batch || status=1; \
 	$(if $(RACE_SAMPLE_PACKAGES),$(RACE_TEST) -count=1 -run '$(RACE_SAMPLE)' -skip OnBinary $(RACE_SAMPLE_PACKAGES) &&) exit $$status
