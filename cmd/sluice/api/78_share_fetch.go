@@ -54,7 +54,8 @@ func (l *shareLeaders) hint(topic kafkaproto.TopicID, partition int32, codes ...
 	for _, code := range codes {
 		if err := kerr.ErrorForCode(code); errors.Is(err, kerr.NotLeaderForPartition) {
 			t, _ := l.b.topic("", topic, true) // currentLeader accepts nil
-			leader := l.b.currentLeader(t, partition, err, true)
+			// The Java share consumer never accepts a second leader for one epoch, so it gets no guess.
+			leader := l.b.currentLeader(t, partition, err, false)
 			if leader == nil {
 				return -1, -1
 			}
