@@ -92,7 +92,7 @@ func (c *agedCluster) open(path, dir, with string) (err error) {
 
 	created, err := c.admin.CreateTopic(context.Background(), 1, 3, map[string]*string{"remote.storage.enable": new("true")}, agedTopic)
 	c.topicID = created.ID
-	return cmp.Or(err, c.sluice("queue", "create", agedQueue, "-p", "1"))
+	return cmp.Or(err, c.sluice("queue", "create", agedQueue, "-p", "1", "--max-held", "100"))
 }
 
 func (c *agedCluster) close() {
