@@ -50,6 +50,16 @@ func TestBackgroundJobsAreNamedAndRetried(t *testing.T) {
 			fault: vfs.Rule{Op: vfs.OpCreate, Glob: "*.keyindex*"},
 			done:  has("t-0/00000000000000000000.keyindex", true),
 		},
+		"segment removal": {
+			topic: "retention.bytes=1", broker: "log.retention.check.interval.ms=5000", cause: roll,
+			fault: vfs.Rule{Op: vfs.OpRemove, Glob: "*.log.deleted"},
+			done:  has("t-0/*.deleted", false),
+		},
+		"producer snapshot": {
+			cause: roll,
+			fault: vfs.Rule{Op: vfs.OpCreate, Glob: "*.snapshot*"},
+			done:  has("t-0/*.snapshot", true),
+		},
 		"directory removal": {
 			topic: "file.delete.delay.ms=0", cause: func(s *site.Site) { s.Sluice("topic delete t --yes") },
 			fault: vfs.Rule{Op: vfs.OpRemove, Glob: "*-delete"},
@@ -88,4 +98,23 @@ func TestBackgroundJobsAreNamedAndRetried(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFailedReplicaDeletionAsksForARestart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 1)
+		s.Sluice("topic create t -p 1")
+		s.Sluice("produce t", "x")
+		heal := bubble.FailFiles(s.Brokers[0], vfs.Rule{Op: vfs.OpRename, Glob: "t-0*"})
+		s.Sluice("topic delete t --yes")
+		time.Sleep(2 * time.Minute)
+
+		cleared := s.Problem("background_job_failing")
+		s.Expect(0, "(?s)replica deletion has failed on node 1.*restart the node", "cluster health")
+
+		heal()
+		s.Brokers[0].Restart()
+		cleared()
+		s.Poll("the deletion", func() bool { return len(s.Files(1, "t-0")) == 0 })
+	})
 }

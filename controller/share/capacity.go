@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/controller/usage"
@@ -15,6 +16,9 @@ func (s *Service) Capacity(ctx context.Context, u *usage.User, sink capacity.Sin
 	s.sessions.capacity(u, s.o.Config.Broker().Share.MaxSessions, sink)
 	s.partitions.capacity(u, sink)
 	sink(s.partitions.memoryUse())
+	for _, p := range s.partitions.all() {
+		sink(p.waitingUse())
+	}
 
 	shards := s.coordinator.shards
 	for _, n := range shards.Shards() {
@@ -70,6 +74,20 @@ func (ps *partitions) memoryUse() capacity.Use {
 			p.mu.Unlock()
 		}
 		use.Group, _ = groups.Largest()
+	}
+	return use
+}
+
+func (p *partition) waitingUse() capacity.Use {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	use := capacity.Use{Limit: capacity.QueueWaiting, Max: maxBlocked, Group: p.key.Group}
+	if p.window != nil {
+		use.Used = int64(p.window.Stats().Blocked)
+	}
+	if use.Near() {
+		use.Topic = fmt.Sprintf("%s/%d", p.topic, p.key.ID.Partition)
 	}
 	return use
 }

@@ -28,8 +28,10 @@ func NewQueue(t *Tracker) *Queue {
 }
 
 // Run makes an attempt now, and queues another if it fails. An attempt must be safe to repeat after a success.
-func (q *Queue) Run(job Job, attempt func() error) {
-	err := attempt()
+func (q *Queue) Run(job Job, attempt func() error) { q.Report(job, attempt(), attempt) }
+
+// Report is Run for a caller that has made the first attempt itself, with the result err.
+func (q *Queue) Report(job Job, err error, attempt func() error) {
 	backoff := q.tracker.Report(job, err)
 	if err == nil {
 		return

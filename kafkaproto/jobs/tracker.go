@@ -38,6 +38,7 @@ type Failure struct {
 	Job
 	Err     error
 	Lasting bool // it keeps failing
+	GivenUp bool // only a restart repeats it
 }
 
 // streak is the failed attempts of a job since its last success. Its times are monotonic.
@@ -47,6 +48,7 @@ type streak struct {
 	first, last time.Duration
 	pause       time.Duration // before the last attempt
 	backoff     time.Duration
+	givenUp     bool
 }
 
 // Tracker holds the failing jobs of one broker. It is safe for concurrent use. A nil Tracker ignores reports.
@@ -96,6 +98,18 @@ func (t *Tracker) Report(job Job, err error) (backoff time.Duration) {
 	return s.backoff
 }
 
+// GiveUp records the failure of a job that only a restart can safely repeat. It lasts from now on.
+func (t *Tracker) GiveUp(job Job, err error) {
+	if t == nil {
+		return
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.streaks[job] = streak{err: err, givenUp: true}
+	t.some.Store(true)
+}
+
 // Forget drops the jobs of a partition that this broker no longer has.
 func (t *Tracker) Forget(tp kafkaproto.TopicPartition) {
 	if t == nil || !t.some.Load() {
@@ -118,6 +132,8 @@ func (t *Tracker) Failures() (all []Failure) {
 	defer t.mu.Unlock()
 	for job, s := range t.streaks {
 		switch idle := now - s.last; {
+		case s.givenUp:
+			all = append(all, Failure{Job: job, Err: s.err, Lasting: true, GivenUp: true})
 		case idle > forgottenAfter:
 			delete(t.streaks, job)
 		case idle <= 2*s.pause+abandonedAfter:

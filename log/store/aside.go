@@ -66,6 +66,7 @@ func (s *Store) setAside(id kafkaproto.PartitionID, from string) {
 	partition := name[:strings.LastIndexByte(name, '.')]
 	switch err := s.fs.Rename(from, dir); {
 	case err != nil:
+		s.deletionFailed(err)
 		s.log.Warn("failed to rename a replaced replica's directory; the next start tries again", "directory", from, "error", err)
 	case suffix == lostSuffix:
 		s.log.Warn("kept a replica with committed records that its leader lacks; delete the directory if you do not need it",

@@ -63,6 +63,7 @@ func (s *Store) DeleteLogs(ids ...kafkaproto.PartitionID) error {
 		s.releaseAside(id, why)
 		err = errors.Join(err, s.wal.kept.remove(id, why))
 	}
+	s.deletionFailed(err)
 	return errors.Join(err, s.deleteLogs(func(*Log) string { return deleteSuffix }, ids...))
 }
 
@@ -77,6 +78,7 @@ func (s *Store) deleteLogs(suffix func(*Log) string, ids ...kafkaproto.Partition
 	for _, id := range ids {
 		d, err := s.moveAway(id, suffix)
 		if err != nil {
+			s.deletionFailed(err)
 			errs = append(errs, fmt.Errorf("delete log %w", err))
 			continue
 		}
@@ -95,6 +97,7 @@ func (s *Store) deleteLogs(suffix func(*Log) string, ids ...kafkaproto.Partition
 		err = s.journalCommit(drops)
 	}
 	if err != nil {
+		s.deletionFailed(err)
 		return errors.Join(append(errs, fmt.Errorf("delete %d logs: %w", len(moved), err))...)
 	}
 	for _, d := range moved {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/gate"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -20,6 +21,64 @@ func (s *Store) Jobs() *jobs.Tracker {
 // report records an attempt of a job that is repeated at a period of its own.
 func (l *Log) report(name string, err error) {
 	l.store.jobs.Report(jobs.Job{Name: name, Partition: l.tp}, jobFailure(err))
+}
+
+// retryInDir runs attempt, and lets the janitor repeat it under dirMu until it succeeds. The caller holds dirMu.
+func (l *Log) retryInDir(job jobs.Job, attempt func() error) { l.reportInDir(job, attempt(), attempt) }
+
+// reportInDir is retryInDir after a first attempt with the result err. The retries end when the log goes offline,
+// because its directory may then belong to a newer replica.
+func (l *Log) reportInDir(job jobs.Job, err error, attempt func() error) {
+	job.Partition = l.tp
+	if err == nil {
+		l.store.jobs.Report(job, nil)
+		return
+	}
+
+	l.store.janitor.retries.Report(job, err, func() error {
+		l.dirMu.Lock()
+		defer l.dirMu.Unlock()
+		if l.Offline() != nil {
+			return nil
+		}
+		return attempt()
+	})
+}
+
+// removeRenamed unlinks a segment whose Delete has succeeded, so that no live file can have its names.
+// A failure is retried. The caller holds dirMu.
+func (l *Log) removeRenamed(seg *segment.Segment) {
+	l.retryInDir(jobs.Job{Name: "segment_removal", Item: segmentName(seg.BaseOffset())}, func() error {
+		err := seg.Remove()
+		if err != nil {
+			l.store.log.Warn("failed to remove an obsolete segment; its disk space is not freed; retrying",
+				"partition", l.tp.String(), "error", err)
+		}
+		return err
+	})
+}
+
+// discardSegment renames and unlinks a segment that has left the list. The caller holds dirMu.
+func (l *Log) discardSegment(seg *segment.Segment) error {
+	renameErr := seg.Delete()
+	if renameErr == nil {
+		l.removeRenamed(seg)
+		return nil
+	}
+
+	err := seg.Remove()
+	if err != nil && l.Offline() == nil { // A snapshot may reuse the names before a retry.
+		l.store.jobs.GiveUp(jobs.Job{Name: "segment_removal", Partition: l.tp}, err)
+	}
+	return errors.Join(renameErr, err)
+}
+
+// deletionFailed leaves a replica's deletion to the next start. A retry could rename the directory, or drop the journal
+// group, of a replica created since. The job names no partition, so that the deletion of that replica does not clear it.
+func (s *Store) deletionFailed(err error) {
+	if err != nil && !errors.Is(err, ErrClosed) {
+		s.jobs.GiveUp(jobs.Job{Name: "replica_deletion"}, err)
+	}
 }
 
 // jobFailure returns nil for a full disk and a closed gate. Health reports them already, and their end resumes the jobs.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -89,5 +90,44 @@ func TestScrubRepeatsASegmentThatItCouldNotRead(t *testing.T) {
 		if failures := r.s.Jobs().Failures(); len(failures) > 0 || reads.Load() < scrubLogs {
 			t.Errorf("before the next pass: %d reads, failures %v", reads.Load(), failures)
 		}
+	})
+}
+
+func TestSmallFilesAreRetried(t *testing.T) {
+	for job, glob := range map[string]string{"scrub_checkpoint": scrubFile + "*", "epoch_checkpoint": "leader-epoch-checkpoint*"} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newScrubRig(t, 1)
+			defer func() { closeStore(t, r.s) }()
+			r.faults.Add(vfs.Rule{Op: vfs.OpOpen | vfs.OpCreate, Glob: glob, Times: -1, Err: syscall.EACCES})
+			r.addSegment(r.s.Logs()[0])
+			time.Sleep(scrubStartDelay + time.Minute)
+			if failures := r.s.Jobs().Failures(); len(failures) != 1 || failures[0].Name != job || !failures[0].Lasting {
+				t.Errorf("%s: failures %v", job, failures)
+			}
+
+			r.faults.Clear()
+			time.Sleep(5 * time.Minute)
+			if failures := r.s.Jobs().Failures(); len(failures) > 0 {
+				t.Errorf("%s: failures after the error: %v", job, failures)
+			}
+		})
+	}
+}
+
+func TestRetriesEndWithTheReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openStore(t, testOptions(t, vfs.PowerLoss(1), clock.System))
+		defer closeStore(t, s)
+		l := openLog(t, s, 1, Config{})
+		l.reportInDir(jobs.Job{Name: "test"}, syscall.EIO, func() error {
+			t.Error("a retry ran in the directory of the next replica")
+			return nil
+		})
+
+		if err := s.DeleteLogs(l.id); err != nil {
+			t.Fatal(err)
+		}
+		openLog(t, s, 1, Config{})
+		time.Sleep(time.Minute)
 	})
 }

@@ -210,7 +210,7 @@ func (l *Log) removeFirst(n int, start kafkaproto.Offset) error {
 	}
 	var errs []error
 	for _, seg := range gone {
-		errs = append(errs, seg.Delete(), seg.Remove())
+		errs = append(errs, l.discardSegment(seg))
 	}
 	return errors.Join(errs...)
 }

@@ -55,12 +55,14 @@ func (c *scrubber) start() {
 	c.load()
 	c.tasks.Loop(func(ctx context.Context) time.Duration {
 		c.pace.Stop = ctx.Done()
-		defer c.save()
-		if wait := c.untilDue(interval); wait > 0 {
-			return min(wait, c.retries.Retry())
+		wait := c.untilDue(interval)
+		if wait == 0 {
+			_ = c.scrub() // After an error the store is closing or has failed.
+			wait = interval
 		}
-		_ = c.scrub() // After an error the store is closing or has failed.
-		return min(interval, c.retries.Retry())
+
+		c.save()
+		return min(wait, c.retries.Retry())
 	})(min(interval, scrubStartDelay))
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -53,10 +54,12 @@ func (c *scrubber) load() {
 }
 
 // save replaces the checkpoint if the state has changed. After a failure, as on a full disk, the pass goes on.
-func (c *scrubber) save() {
+func (c *scrubber) save() { c.retries.Run(jobs.Job{Name: "scrub_checkpoint"}, c.trySave) }
+
+func (c *scrubber) trySave() error {
 	state := *c.state.Load()
 	if state == c.saved || c.s.Err() != nil {
-		return
+		return nil
 	}
 
 	c.savedAt = c.s.clock.Steady()
@@ -69,4 +72,5 @@ func (c *scrubber) save() {
 	} else if c.warning.allow(c.s.clock.Now(), c.s.o.Scrub.Interval) {
 		c.s.log.Warn("failed to write "+scrubFile+"; a restart may repeat or delay the scrub; check the disk", "error", err)
 	}
+	return jobFailure(err)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -70,21 +71,27 @@ func (l *Log) takeSnapshotLocked(end kafkaproto.Offset) sidecar {
 // and the log behind that, give the same state. Of a compacted log they are synced, as compaction
 // may have taken away what stands behind the older one. The caller holds dirMu.
 func (l *Log) writeSidecar(sc sidecar) {
+	l.reportInDir(jobs.Job{Name: "producer_snapshot"}, l.trySidecar(sc), func() error { return l.trySidecar(l.snapshotNow()) })
+}
+
+func (l *Log) trySidecar(sc sidecar) error {
 	if sc.state == nil || sc.cuts != l.raft.cuts { // cuts change under dirMu
-		return
+		return nil
 	}
 	sc = sc.encoded()
 	if l.admit(savesTime, sc.diskBytes()) != nil {
-		return
+		return nil
 	}
 	fsys := vfs.FS(unsynced{l.store.fs})
 	if l.config.Load().Compact {
 		fsys = l.store.fs
 	}
-	if err := l.putSidecar(fsys, sc); err != nil {
+	err := l.putSidecar(fsys, sc)
+	if err != nil {
 		l.store.log.Warn("failed to write producer state; recovery will replay more of the log; check the disk",
 			"partition", l.tp.String(), "error", err)
 	}
+	return jobFailure(err)
 }
 
 // syncSidecar writes both files durably. errStop: the state is not to be had now.
@@ -173,7 +180,10 @@ func (l *Log) trimSidecars(ext string) {
 		ends = ends[:n-1]
 	}
 	for _, end := range ends[:max(len(ends)-keptSidecars, 0)] {
-		if err := removeIfThere(l.store.fs, path.Join(l.dir, sidecarName(end, ext))); err != nil {
+		name := sidecarName(end, ext)
+		err := removeIfThere(l.store.fs, path.Join(l.dir, name))
+		l.store.jobs.Report(jobs.Job{Name: "producer_snapshot", Partition: l.tp, Item: name}, err)
+		if err != nil {
 			l.store.log.Warn("failed to remove old producer state; the file stays on disk; check the disk",
 				"partition", l.tp.String(), "error", err)
 		}
@@ -279,14 +289,19 @@ func (l *Log) importProducers(state *producer.State, start,
 func (l *Log) writeEpochs() {
 	l.epochsQueued.Store(false) // a change from here on is written again
 	l.markStart(false)
+	l.retryInDir(jobs.Job{Name: "epoch_checkpoint"}, l.tryEpochs)
+}
+
+func (l *Log) tryEpochs() error {
 	_, err := l.store.fs.Stat(path.Join(l.dir, segment.EpochFile))
 	if err != nil && l.admit(savesTime, logFilesBytes) != nil { // an existing file is overwritten in place
-		return
+		return nil
 	}
-	if err := segment.WriteEpochs(l.store.fs, l.dir, l.keptEpochs()); err != nil {
+	if err = segment.WriteEpochs(l.store.fs, l.dir, l.keptEpochs()); err != nil {
 		l.store.log.Warn("failed to write the leader epoch checkpoint; the file is stale until its next write; check the disk",
 			"partition", l.tp.String(), "error", err)
 	}
+	return jobFailure(err)
 }
 
 // windowEpochs is a leader-epoch-checkpoint that is only ever replaced durably, before raft's window moves

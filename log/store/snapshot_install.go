@@ -195,10 +195,7 @@ func (l *Log) placeSnapshot(s *Staging, old []*segment.Segment) error {
 		return err
 	}
 	for _, seg := range old {
-		if err := seg.Remove(); err != nil {
-			l.store.log.Warn("failed to remove a segment that a snapshot replaced; its disk space is not freed; check the disk",
-				"partition", l.tp.String(), "error", err)
-		}
+		l.removeRenamed(seg)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -53,9 +54,13 @@ func (m *startMarker) move(fsys vfs.FS, dir string, start kafkaproto.Offset) err
 // markStart raises the marker to the log start. A failure must not fail a deletion, which may be what frees the disk.
 // The log start of a forgetful replica is no proof of a deletion: its first segments may be lost. The caller holds dirMu.
 func (l *Log) markStart(sync bool) {
+	l.retryInDir(jobs.Job{Name: "log_start_checkpoint"}, func() error { return l.tryMarkStart(sync) })
+}
+
+func (l *Log) tryMarkStart(sync bool) error {
 	s, start := l.store, l.StartOffset()
 	if s.formatLevel() < feature.Level6 || start <= kafkaproto.Offset(l.startMarker) || l.Offline() != nil || l.forgetful.Load() {
-		return
+		return nil
 	}
 	err := l.startMarker.move(s.fs, l.dir, start)
 	if err == nil && sync {
@@ -65,6 +70,7 @@ func (l *Log) markStart(sync bool) {
 		s.log.Warn("failed to store the second copy of the log start offset; deleted records would return if the journal were lost; check the disk",
 			"partition", l.tp.String(), "error", err)
 	}
+	return jobFailure(err)
 }
 
 // markedStart returns the log start, given the one that the journal and the segments show. The marker of a replica with

@@ -88,7 +88,7 @@ func (l *Log) swap(group []*segment.Segment, out *segment.Segment) error {
 	err = l.store.journalCommit([]journal.Record{{Group: l.id,
 		Body: journal.SwapDone{ID: intent.ID}}})
 	for _, seg := range group {
-		err = errors.Join(err, seg.Remove())
+		l.removeRenamed(seg)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", errSwapped, err)

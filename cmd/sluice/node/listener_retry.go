@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"errors"
+	"syscall"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -11,9 +13,10 @@ import (
 
 // listenerRetry holds the wanted listeners that failed to open. clientListeners.mu guards it.
 type listenerRetry struct {
-	unopened []config.Listener
-	tracker  *jobs.Tracker
-	wake     func(within time.Duration)
+	unopened   []config.Listener
+	controller bool // the controller listener is to be retried too
+	tracker    *jobs.Tracker
+	wake       func(within time.Duration)
 }
 
 func openingOf(l config.Listener) jobs.Job { return jobs.Job{Name: "listener_opening", Item: l.Name} }
@@ -24,6 +27,17 @@ func (r *listenerRetry) reset() {
 		r.tracker.Report(openingOf(l), nil)
 	}
 	r.unopened = nil
+}
+
+// reportController retries the controller listener after an error of the operating system. Any other error comes from
+// settings that were written for peers alone.
+func (r *listenerRetry) reportController(l config.Listener, err error) {
+	r.controller = errors.As(err, new(syscall.Errno))
+	if !r.controller {
+		r.tracker.Report(openingOf(l), nil)
+		return
+	}
+	r.wake(r.tracker.Report(openingOf(l), err))
 }
 
 // startRetries must precede start.
@@ -51,6 +65,9 @@ func (c *clientListeners) reopen(context.Context) time.Duration {
 		if err := c.openOrRetry(l, c.config.Layers()); err != nil {
 			c.logUnopened(err)
 		}
+	}
+	if c.retry.controller {
+		c.openController()
 	}
 	return task.Idle
 }

@@ -130,6 +130,9 @@ func (c *clientListeners) openController() {
 		layers := c.config.Layers()
 		err = c.addListener(listener, layers.ListenerLimit(l.Name, "max.connections"), layers.ListenerLimit(l.Name, acceptRateKey))
 	}
+	if c.authn.ControllerErr() == nil { // That error lasts as long as the settings.
+		c.retry.reportController(l, err)
+	}
 	if err != nil {
 		c.keys.remove(l.Name)
 		level := slog.LevelInfo

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -62,8 +63,11 @@ func (c *Cleaner) writeCheckpoint() {
 	}
 	sort.Strings(lines)
 	text := fmt.Sprintf("0\n%d\n%s\n", len(lines), strings.Join(lines, "\n"))
-	if err := vfs.WriteFileAtomic(c.env.FS, path.Join(c.env.Dir, cleanerCheckpoint),
-		[]byte(text)); err != nil {
+	err := vfs.WriteFileAtomic(c.env.FS, path.Join(c.env.Dir, cleanerCheckpoint), []byte(text))
+	if !vfs.IsNoSpace(err) { // The store reports a full disk.
+		c.env.Jobs.Report(jobs.Job{Name: "cleaner_checkpoint"}, err)
+	}
+	if err != nil {
 		c.env.Logger.Warn("compaction may be repeated after a restart: failed to write "+cleanerCheckpoint, "error", err)
 	}
 }

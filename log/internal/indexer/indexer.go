@@ -193,6 +193,7 @@ func (k *Indexer) clear(l *Log) {
 	l.HasFiles.Store(false)
 	for _, seg := range l.SegmentList() {
 		if err := seg.ForgetKeys(); err != nil {
+			k.env.Jobs.GiveUp(jobs.Job{Name: "key_index_removal", Partition: l.TP()}, err)
 			k.env.Logger.Warn("failed to remove an unused key index; it only takes disk space; the next start tries again",
 				"partition", l.TP().String(), "error", err)
 		}

@@ -151,9 +151,11 @@ func (r *Retention) roll(p *engine.Partition) lastRoll {
 	if vfs.IsNoSpace(err) { // The store reports a full disk, and the next round tries again.
 		return last
 	}
+	r.env.Jobs.Report(jobs.Job{Name: "segment_rolling", Partition: p.TP(), Item: "acked"}, err)
 	if err != nil {
-		r.log.Warn("failed to roll a segment; its deleted records stay on disk until the next roll",
+		r.log.Warn("failed to roll a segment; its deleted records stay on disk until a retry succeeds",
 			"partition", p.TP().String(), "error", err)
+		return last
 	}
 	return lastRoll{at: now, end: end}
 }

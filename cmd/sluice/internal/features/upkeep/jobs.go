@@ -41,10 +41,15 @@ func (j failingJobs) Problems() (all []host.Problem) {
 			continue
 		}
 
+		name := strings.ReplaceAll(f.Name, "_", " ")
 		p := host.Problem{
 			Kind:   "background_job_failing",
-			Text:   fmt.Sprintf("%s keeps failing on node %d%s", strings.ReplaceAll(f.Name, "_", " "), j.node, cause(f.Err)),
+			Text:   fmt.Sprintf("%s keeps failing on node %d%s", name, j.node, cause(f.Err)),
 			Remedy: fmt.Sprintf("correct the error in the log of node %d; the node retries, and needs no restart", j.node),
+		}
+		if f.GivenUp {
+			p.Text = fmt.Sprintf("%s has failed on node %d%s", name, j.node, cause(f.Err))
+			p.Remedy = fmt.Sprintf("correct the error in the log of node %d, then restart the node", j.node)
 		}
 		if f.Partition.Topic != "" {
 			p.Topics = []string{partitionName(f.Partition)}

@@ -49,6 +49,10 @@ var limits = map[capacity.Limit]struct {
 		what: "the unfinished records of queues", perNode: true,
 		remedy: "finish the waiting records, or raise sluice.memory.limit.bytes",
 	},
+	capacity.QueueWaiting: {
+		what:   "the records of a queue partition that wait for their key",
+		remedy: "finish the records that hold up their keys, or add consumers",
+	},
 	capacity.Connections: {
 		what: "connections", perNode: true,
 		remedy: "look for a connection leak in that client, or raise the limit",
@@ -84,6 +88,14 @@ var limits = map[capacity.Limit]struct {
 	capacity.Mirrors: {
 		what:   "mirrors",
 		remedy: "delete promoted mirrors",
+	},
+	capacity.MirrorACLs: {
+		what:   "the ACLs of a mirror",
+		remedy: "delete unused ACLs at the source, or divide the topics among several mirrors",
+	},
+	capacity.MirrorTransactions: {
+		what:   "the transactional ids of a mirror",
+		remedy: "let unused ids expire at the source; past the limit, a forced promotion may know a transaction only by its producer id",
 	},
 	capacity.GroupSettings: {
 		what:   "the settings of all groups",

@@ -34,6 +34,7 @@ var watched = map[string][]capacity.Limit{
 	"Metadata snapshot":                  {capacity.MetadataSnapshot},
 	"Partitions per broker":              {capacity.Replicas},
 
+	"Records that wait for their key, per group and partition":   {capacity.QueueWaiting},
 	"Producer state of a leader, its follower replicas included": {capacity.UserProducers, capacity.StateMemory},
 
 	"sluice.memory.limit.bytes":             {capacity.StateMemory},
@@ -59,7 +60,7 @@ var unwatched = map[string][]string{
 	},
 	"it follows the running clients and their backlog, and may be full on purpose": {
 		`^group\.(\w+\.)?max\.size`, "record.locks", "^Members of", "^Subscriptions and assignments", "^Queued requests",
-		"^Records in flight", "^Records that wait", "^Rolled segments",
+		"^Records in flight", "^Rolled segments",
 	},
 	"the broker replaces or omits entries, and rejects nothing": {
 		"audit.log.max", "pending.members", "http.max.connections", "max.open.files", "wal.max.bytes", "index.size.max",

@@ -74,6 +74,7 @@ func (s *sampler) measure(ctx context.Context) *sample {
 	s.measureMetadata(user, found)
 	env.Store.Capacity(found.add)
 	env.Shares.Capacity(ctx, user, found.add)
+	env.Parts.Capacity(found.add)
 	if env.Connections != nil {
 		env.Connections(found.add)
 	}

@@ -1,0 +1,28 @@
+package mirror
+
+import (
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/capacity"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+)
+
+var _ host.Limited = (*Service)(nil)
+
+// Capacity implements host.Limited.
+func (s *Service) Capacity(sink capacity.Sink) {
+	for m := range s.image.Load().Mirrors() {
+		reportCapacity(m, sink)
+	}
+}
+
+func reportCapacity(m *meta.Mirror, sink capacity.Sink) {
+	if m.State == mirrors.Promoted {
+		return
+	}
+
+	sink(capacity.Use{Limit: capacity.MirrorTransactions, Detail: m.Name, Used: int64(len(m.Facts.Producers)), Max: maxProducers})
+	if m.ACLs {
+		sink(capacity.Use{Limit: capacity.MirrorACLs, Detail: m.Name, Used: int64(len(m.Facts.ACLs)), Max: maxACLs})
+	}
+}
