@@ -108,7 +108,9 @@ func (o *produceFlags) options(e *env, topic string) ([]kgo.Opt, error) {
 		// The client counts a record's patience from its timestamp, which is the user's here.
 		opts = append(opts, kgo.RecordRetries(20))
 	} else {
-		opts = append(opts, kgo.RecordDeliveryTimeout(e.timeout))
+		// An isolated broker can answer five Metadata requests in a row, so the timeout must hold more than that.
+		refresh := min(max(e.timeout/10, time.Second), 5*time.Second)
+		opts = append(opts, kgo.RecordDeliveryTimeout(e.timeout), kgo.MetadataMinAge(refresh))
 	}
 	switch o.acks {
 	case "all", "-1":
