@@ -127,6 +127,7 @@ func (j *Journal) Append(recs ...Record) (Pos, error) {
 		j.mu.state.BootID, j.mu.state.Clean = before.boot, before.clean
 		return 0, fmt.Errorf("append to journal: %w", err)
 	}
+	clear(j.mu.undo) // A longer append's copies would keep the entries of a trimmed Raft log alive.
 	j.mu.marked = max(j.mu.marked, Pos(j.synced.Load()))
 	j.extend()
 	return j.mu.pos, nil
