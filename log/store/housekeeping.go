@@ -114,6 +114,9 @@ func (l *Log) rollFor(h housekeeping) error {
 	var err error
 	n := l.store.janitor.backlog.diskBytes() + indexBytes(active)
 	if h == keepsLimit && active.Size() >= worthCompactingBytes { // the limit is a deadline to shrink it
+		h = freesSpace
+	}
+	if h == freesSpace && l.config.Load().Compact {
 		err = l.admitShrinking(0, n)
 	} else {
 		err = l.admit(h, n)
