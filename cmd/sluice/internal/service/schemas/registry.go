@@ -29,7 +29,7 @@ const maxConnections = 8
 
 // Endpoint describes how to reach a registry.
 type Endpoint struct {
-	// URLs are tried in order. All belong to the same registry.
+	// URLs are tried in order, from the one that responded last. All belong to the same registry.
 	URLs []string
 	TLS  *tls.Config
 	// Login, if set, adds credentials to a request.
@@ -46,8 +46,8 @@ type Endpoint struct {
 
 // Registry is a connection to a schema registry.
 type Registry struct {
-	client *sr.Client
-	http   *http.Client
+	servers servers
+	http    *http.Client
 }
 
 // Open validates an endpoint without contacting it. The caller must close the registry.
@@ -69,9 +69,7 @@ func Open(e Endpoint) (*Registry, error) {
 		Transport: boundedTransport{e.Transport, cmp.Or(e.MaxResponse, maxResponse)}, Timeout: e.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return errors.New("redirects are not followed") },
 	}}
-	var err error
-	r.client, err = sr.NewClient(sr.URLs(urls...), sr.UserAgent("sluice"), sr.HTTPClient(r.http), sr.PreReq(e.Login))
-	return r, err
+	return r, r.servers.open(urls, sr.UserAgent("sluice"), sr.HTTPClient(r.http), sr.PreReq(e.Login))
 }
 
 // InProcess returns the registry behind a transport that ignores a URL's host. It need not be closed.
@@ -120,7 +118,9 @@ func call[T any](ctx context.Context, r *Registry, method, path string, body any
 	if err != nil {
 		return result, err
 	}
-	err = r.client.Do(sr.WithParams(ctx, sr.RawParams(params)), method, path, body, &result)
+	err = r.servers.try(ctx, method, func(c *sr.Client) error {
+		return c.Do(sr.WithParams(ctx, sr.RawParams(params)), method, path, body, &result)
+	})
 	return result, classify(err)
 }
 
