@@ -83,6 +83,7 @@ public class App {
     try {
       producer.beginTransaction();
       numbers.forEach(n -> producer.send(record(n)));
+      producer.flush(); // On a busy machine, the client's sender thread can otherwise send EndTxn before the records.
       end(producer::commitTransaction);
       numbers.forEach(n -> report(n, null));
     } catch (KafkaException e) {
