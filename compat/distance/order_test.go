@@ -31,7 +31,7 @@ func TestPipelinesKeepTheirOrder(t *testing.T) {
 		run := tier.Of(t, 24, 1)
 
 		var wg sync.WaitGroup
-		for i := range uint64(run.Amount) {
+		for i := range run.Amount {
 			wg.Go(func() { compareRuns(s, run.Seed+i) })
 			time.Sleep(100 * time.Millisecond)
 		}

@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"log"
+	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,7 +38,7 @@ func startFranz(a app) sender {
 	go func() {
 		for {
 			fetches := consumer.PollFetches(context.Background())
-			fetches.EachError(func(_ string, _ int32, err error) { log.Println(a.name, err) })
+			fetches.EachError(func(_ string, _ int32, err error) { slog.Warn("failed to read", "application", a.name, "error", err) })
 			fetches.EachRecord(func(r *kgo.Record) { a.read(r.Value) })
 		}
 	}()

@@ -2,16 +2,15 @@ package main
 
 import (
 	"context"
-	"log"
+	"log/slog"
 	"net"
-	"os"
 	"time"
 
 	"github.com/segmentio/kafka-go"
 )
 
 func startKafkaGo(a app) sender {
-	logger := log.New(os.Stderr, a.name+" ", log.Ltime)
+	logger := slog.NewLogLogger(slog.With("application", a.name).Handler(), slog.LevelInfo)
 	config := kafka.ReaderConfig{Brokers: a.brokers, Topic: a.name, GroupID: a.group, ErrorLogger: logger}
 	byKey := kafka.BalancerFunc(func(m kafka.Message, _ ...int) int { return int(m.Key[0]) })
 	writer := &kafka.Writer{Addr: kafka.TCP(a.brokers...), Topic: a.name, RequiredAcks: kafka.RequireAll, Balancer: byKey}

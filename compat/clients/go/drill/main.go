@@ -4,7 +4,7 @@ package main
 import (
 	"bufio"
 	"fmt"
-	"log"
+	"log/slog"
 	"os"
 	"strconv"
 	"strings"
@@ -32,7 +32,8 @@ func (a app) read(value []byte) { fmt.Printf("%s read %s\n", a.name, value) }
 
 func check(err error) {
 	if err != nil {
-		log.Fatal(err)
+		slog.Error("the application has failed", "error", err)
+		os.Exit(1)
 	}
 }
 

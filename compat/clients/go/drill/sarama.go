@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"log"
+	"log/slog"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -43,7 +43,7 @@ func startSarama(a app) sender {
 	go func() {
 		for {
 			if err := consumer.Consume(context.Background(), []string{a.name}, claims{a}); err != nil {
-				log.Println(a.name, err)
+				slog.Warn("failed to read", "application", a.name, "error", err)
 				time.Sleep(time.Second)
 			}
 		}
