@@ -131,3 +131,37 @@ func TestRetriesEndWithTheReplica(t *testing.T) {
 		time.Sleep(time.Minute)
 	})
 }
+
+func TestRetryKeepsSyncedProducerState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		faults := vfs.Inject(vfs.PowerLoss(1))
+		s := openStore(t, testOptions(t, faults, clock.System))
+		defer closeStore(t, s)
+		l := openLog(t, s, 1, Config{})
+		appendTo(t, l, keyed(clock.Millis(time.Now()), "key", []string{"value"}))
+		commitAll(t, l)
+
+		faults.Add(vfs.Rule{Op: vfs.OpOpen | vfs.OpCreate, Glob: "*" + sidecarExt + "*", Times: -1, Err: syscall.EMFILE})
+		l.dirMu.Lock()
+		l.writeSidecar(l.snapshotNow())
+		faults.Clear()
+		err := l.saveProducers()
+		l.dirMu.Unlock()
+		if failures := s.Jobs().Failures(); err != nil || len(failures) != 1 {
+			t.Fatalf("got %v and the failures %v, want only that of the first write", err, failures)
+		}
+
+		faults.Hook(func(op vfs.Op, name string) error {
+			if op == vfs.OpWrite && strings.Contains(name, sidecarExt) {
+				t.Errorf("the retry replaces the synced file with %s", name)
+			}
+			return nil
+		})
+		time.Sleep(time.Minute)
+		faults.Clear()
+
+		if failures := s.Jobs().Failures(); len(failures) > 0 {
+			t.Errorf("failures after the retry: %v", failures)
+		}
+	})
+}

@@ -71,7 +71,17 @@ func (l *Log) takeSnapshotLocked(end kafkaproto.Offset) sidecar {
 // and the log behind that, give the same state. Of a compacted log they are synced, as compaction
 // may have taken away what stands behind the older one. The caller holds dirMu.
 func (l *Log) writeSidecar(sc sidecar) {
-	l.reportInDir(jobs.Job{Name: "producer_snapshot"}, l.trySidecar(sc), func() error { return l.trySidecar(l.snapshotNow()) })
+	l.reportInDir(jobs.Job{Name: "producer_snapshot"}, l.trySidecar(sc), l.retrySidecar)
+}
+
+// retrySidecar keeps a file that was written meanwhile. That may be the synced state of deleted segments, which an
+// unsynced copy would expose to a power loss.
+func (l *Log) retrySidecar() error {
+	sc := l.snapshotNow()
+	if l.sidecarAt.Load() == int64(sc.end) {
+		return nil
+	}
+	return l.trySidecar(sc)
 }
 
 func (l *Log) trySidecar(sc sidecar) error {
