@@ -21,20 +21,19 @@ const (
 
 // The limits of a cluster.
 const (
-	ACLs               Limit = "acls"
-	ScramUsers         Limit = "scram_users"
-	Quotas             Limit = "quotas"
-	Tokens             Limit = "tokens"
-	UserTokens         Limit = "user_tokens"
-	Subscriptions      Limit = "client_metrics"
-	Mirrors            Limit = "mirrors"
-	MirrorACLs         Limit = "mirror_acls"
-	MirrorTransactions Limit = "mirror_transactional_ids"
-	GroupSettings      Limit = "group_settings"
-	UserGroupSettings  Limit = "user_group_settings"
-	UserTopics         Limit = "user_topics"
-	Schemas            Limit = "schemas"
-	UserSchemas        Limit = "user_schemas"
+	ACLs              Limit = "acls"
+	ScramUsers        Limit = "scram_users"
+	Quotas            Limit = "quotas"
+	Tokens            Limit = "tokens"
+	UserTokens        Limit = "user_tokens"
+	Subscriptions     Limit = "client_metrics"
+	Mirrors           Limit = "mirrors"
+	MirrorACLs        Limit = "mirror_acls"
+	GroupSettings     Limit = "group_settings"
+	UserGroupSettings Limit = "user_group_settings"
+	UserTopics        Limit = "user_topics"
+	Schemas           Limit = "schemas"
+	UserSchemas       Limit = "user_schemas"
 )
 
 // Use is one instance of a limit, such as that of one partition or one user.

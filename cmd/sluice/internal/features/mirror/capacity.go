@@ -17,12 +17,7 @@ func (s *Service) Capacity(sink capacity.Sink) {
 }
 
 func reportCapacity(m *meta.Mirror, sink capacity.Sink) {
-	if m.State == mirrors.Promoted {
-		return
-	}
-
-	sink(capacity.Use{Limit: capacity.MirrorTransactions, Detail: m.Name, Used: int64(len(m.Facts.Producers)), Max: maxProducers})
-	if m.ACLs {
+	if m.ACLs && m.State != mirrors.Promoted {
 		sink(capacity.Use{Limit: capacity.MirrorACLs, Detail: m.Name, Used: int64(len(m.Facts.ACLs)), Max: maxACLs})
 	}
 }

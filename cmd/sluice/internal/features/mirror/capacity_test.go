@@ -11,7 +11,7 @@ import (
 
 func TestLimitsAreReportedUntilPromotion(t *testing.T) {
 	for state, want := range map[mirrors.State]map[capacity.Limit]float64{
-		mirrors.Active:   {capacity.MirrorACLs: 0.8, capacity.MirrorTransactions: 0.001},
+		mirrors.Active:   {capacity.MirrorACLs: 0.8},
 		mirrors.Promoted: nil,
 	} {
 		facts := meta.MirrorFacts{ACLs: make([]string, 8000), Producers: map[string]int64{"a": 1}}

@@ -93,10 +93,6 @@ var limits = map[capacity.Limit]struct {
 		what:   "the ACLs of a mirror",
 		remedy: "delete unused ACLs at the source, or divide the topics among several mirrors",
 	},
-	capacity.MirrorTransactions: {
-		what:   "the transactional ids of a mirror",
-		remedy: "let unused ids expire at the source; past the limit, a forced promotion may know a transaction only by its producer id",
-	},
 	capacity.GroupSettings: {
 		what:   "the settings of all groups",
 		remedy: "delete the settings of unused groups",
