@@ -207,7 +207,7 @@ bench: ## benchmarks with allocations
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
 	$(GO) run ./compat/bench $(BENCH)
 
-bench-manual: build $(SEAWEEDFS)/installed ## every figure of the README and the benchmark pages, as root, in 70 minutes on an idle machine (PARTS="local zones")
+bench-manual: build $(SEAWEEDFS)/installed ## every figure of the README and the benchmark pages, as root, in about 100 minutes on an idle machine (PARTS="local zones")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	@GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) BENCH="$(BENCH)" compat/bench/manual.sh $(PARTS)
 

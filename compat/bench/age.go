@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,6 +22,8 @@ const (
 	ageNoise = 1.5
 	// ageRequests is the number of writes in one sample. A sample has four times as many fetches, which are cheaper.
 	ageRequests = 500
+	// chartsExpire is how long a broker keeps the console's charts of a deleted group or topic, and one more sample.
+	chartsExpire = 15*time.Minute + 5*time.Second
 )
 
 // ageSettings are the flags of the comparison between a young and an old cluster.
@@ -70,10 +73,20 @@ func (s settings) runAge(path string) error {
 	}
 
 	report := ageReport{settings: s, clusters: clusters}
-	for _, history := range []string{"retained", "expired"} {
-		if err := report.compare(history); err != nil {
+	if err := report.compare("retained"); err != nil {
+		return err
+	}
+
+	for _, c := range clusters {
+		if err := c.expire(); err != nil {
 			return err
 		}
+	}
+	progress("waiting %v for the console's charts to expire", chartsExpire)
+	time.Sleep(chartsExpire)
+
+	if err := report.compare("expired"); err != nil {
+		return err
 	}
 	return report.print()
 }
@@ -88,11 +101,6 @@ type ageReport struct {
 // compare samples the clusters in turn, so that other load on the machine affects both alike.
 func (r *ageReport) compare(history string) error {
 	for _, c := range r.clusters {
-		if history == "expired" {
-			if err := c.expire(); err != nil {
-				return err
-			}
-		}
 		if err := c.writeLiveData(); err != nil {
 			return err
 		}

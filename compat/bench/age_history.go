@@ -303,22 +303,27 @@ func (c *agedCluster) elect(n int) error {
 	return repeat(n, 1, func(_ context.Context, i int) error { return c.lead((i+1)%3 + 1) })
 }
 
-// expire removes the history's records, objects, groups and producers.
+// expire removes the history's producers, and then its groups, records and objects, in the order of the default limits.
 func (c *agedCluster) expire() error {
-	ctx := context.Background()
-	deleted, err := c.admin.DeleteGroups(ctx, c.groups...)
-	if err := cmp.Or(err, deleted.Error(), c.deleteRecords(ctx, agedTopic, -1), c.deleteRecords(ctx, agedQueue, -1)); err != nil {
-		return err
-	}
-
-	err = c.withSetting(producerExpiration, "1", func() error {
+	err := c.withSetting(producerExpiration, "1", func() error {
 		return c.poll("the expiry of producers", func(ctx context.Context, admin *kadm.Client) (bool, error) {
 			time.Sleep(2 * time.Second) // two retention checks, also on the followers
 			described, err := admin.DescribeProducers(ctx, kadm.TopicsSet{agedTopic: {0: {}}})
 			return len(described.SortedProducers()) == 0, err
 		})
 	})
-	return cmp.Or(err, c.upload(1))
+	if err != nil {
+		return err
+	}
+
+	ctx := context.Background()
+	deleted, err := c.admin.DeleteGroups(ctx, c.groups...)
+	if err := cmp.Or(err, deleted.Error(), c.deleteRecords(ctx, agedTopic, -1), c.deleteRecords(ctx, agedQueue, -1)); err != nil {
+		return err
+	}
+
+	time.Sleep(2 * time.Second) // Retention must roll the segment before it has a new record.
+	return c.upload(1)
 }
 
 func (c *agedCluster) writeLiveData() error {
