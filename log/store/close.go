@@ -16,6 +16,7 @@ func (s *Store) Close() error {
 	s.mu.closed = true
 	s.mu.Unlock()
 	close(s.fds.closing)
+	s.priority.Close()
 	s.cleaner.Stop()
 	s.keyer.Stop()
 	s.scrubber.tasks.Close()

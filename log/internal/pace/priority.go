@@ -27,6 +27,7 @@ const (
 type Priority struct {
 	clock   clock.Clock
 	turn    chan struct{}
+	closed  chan struct{}
 	until   atomic.Int64  // the end of the congestion, on the monotonic clock
 	fastest time.Duration // only Committed uses it
 
@@ -36,9 +37,16 @@ type Priority struct {
 
 // NewPriority returns the Priority of an idle disk.
 func NewPriority(c clock.Clock) *Priority {
-	p := &Priority{clock: c, turn: make(chan struct{}, 1), syncing: semaphore.NewWeighted(maxUnsynced)}
+	p := &Priority{clock: c, turn: make(chan struct{}, 1), closed: make(chan struct{}), syncing: semaphore.NewWeighted(maxUnsynced)}
 	p.until.Store(int64(c.Steady())) // The clock's readings may be negative.
 	return p
+}
+
+// Close ends all rests, present and future, so that a shutdown does not wait for the clock. Call it once.
+func (p *Priority) Close() {
+	if p != nil {
+		close(p.closed)
+	}
 }
 
 // Committed reports how long a commit took. One goroutine calls it.
@@ -85,5 +93,5 @@ func (p *Priority) yield(wait, worked time.Duration, op func()) {
 	}
 	began := p.clock.Steady()
 	op()
-	task.Pause(p.clock, min((worked+p.clock.Steady()-began)/2, maxRest), nil)
+	task.Pause(p.clock, min((worked+p.clock.Steady()-began)/2, maxRest), p.closed)
 }

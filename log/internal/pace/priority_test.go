@@ -123,3 +123,18 @@ func TestSmallReadsWaitNoLongerThanALargeOne(t *testing.T) {
 		}
 	})
 }
+
+func TestCloseEndsRests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := congested()
+		began := time.Now()
+		time.AfterFunc(time.Millisecond, p.Close)
+
+		p.Rest(time.Second)
+		p.Rest(time.Second)
+
+		if got := time.Since(began); got != time.Millisecond {
+			t.Errorf("two rests took %v, want them to end with Close after 1ms", got)
+		}
+	})
+}
