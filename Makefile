@@ -63,7 +63,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-volume bench-full bench-distance bench-zones bench-age bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-distance bench-zones bench-age bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -207,9 +207,13 @@ bench: ## benchmarks with allocations
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
 	$(GO) run ./compat/bench $(BENCH)
 
-bench-manual: build $(SEAWEEDFS)/installed ## every figure of the README and the benchmark pages, as root, in about 100 minutes on an idle machine (PARTS="local zones")
+bench-manual: build $(SEAWEEDFS)/installed ## every figure of the README and the benchmark pages, as root, in about two hours on an idle machine (PARTS="local zones")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	@GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) BENCH="$(BENCH)" compat/bench/manual.sh $(PARTS)
+
+bench-deployed: $(if $(SLUICE_BIN),,build) ## three secured brokers of each under three clients, and the chart bin/deployed.svg, in about 20 minutes (BENCH="-only Java")
+	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	@SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) BENCH="$(BENCH)" compat/bench/manual.sh deployed
 
 bench-volume: build ## both brokers on XFS with a cloud volume's limits, as root, in about 15 minutes (BENCH="-pairs 3 -only JSON")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench

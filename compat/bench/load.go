@@ -40,7 +40,8 @@ type loadOptions struct {
 	PerCommit   int64
 	Every       time.Duration // a transaction begins that long after the one before, txn; 0: as soon as that is over
 	Offsets     bool          // each transaction also commits a consumed offset, remote-txn
-	Members     int           // consumers, share and settle
+	Members     int           // consumers, share, settle and an application
+	Producers   int           // of an application
 	Assigned    int           // partitions that the consumer reads, trickle
 	HTTP        string        // the broker's HTTP address, delay
 	PIDs        string        // the brokers, with commas, whose CPU time is read at both ends of the spell

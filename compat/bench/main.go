@@ -21,13 +21,16 @@
 //
 // With -age, it compares two Sluice clusters that differ only in the length of their history.
 //
+// With -deployed, secured clusters run one after the other, under applications on three clients. See apps/start.
+//
 // With SLUICE_BIN set to a broker binary, a run compiles nothing. It must start within the repository.
 //
 // CPU seconds per GB hold on a noisy machine; rates and latencies are only worth their ratio. The
 // go benchmarks of this folder measure the same paths over loopback within one process, with
 // allocations.
 //
-// Goroutines: the load generator's sender; in the driver, the download of profiles, and the two of a link.
+// Goroutines: the load generator's sender; in the driver, the download of profiles, the two of a link, the reader of an
+// application's output and the members of a late group; in an application, the sender and the group's members.
 package main
 
 import (
@@ -47,6 +50,8 @@ func main() {
 		err = runLoad(os.Stdin, os.Stdout)
 	} else if len(os.Args) > 1 && os.Args[1] == "device" {
 		err = runDevice(os.Stdin, os.Stdout)
+	} else if len(os.Args) > 1 && os.Args[1] == "application" {
+		err = runApplication(os.Stdin, os.Stdout)
 	} else {
 		err = compare(os.Args[1:])
 	}
@@ -66,6 +71,7 @@ type settings struct {
 	zones                    bool
 	distances                distances
 	age                      ageSettings
+	deployed                 deployedSettings
 	full                     fullSettings
 	sustained                sustainedSettings
 	steady                   steadySettings
@@ -83,7 +89,7 @@ func parse(args []string) (settings, error) {
 	f.StringVar(&s.with, "with", "", "settings of this broker, key=value with commas; the table names them")
 	f.IntVar(&s.pairs, "pairs", 3, "runs on each broker")
 	f.IntVar(&s.samples, "samples", 20, "faults of each kind on each system")
-	f.DurationVar(&s.warm, "warm", time.Minute, "Kafka's warm-up")
+	f.DurationVar(&s.warm, "warm", time.Minute, "Kafka's warm-up; with -deployed, its upper limit")
 	f.DurationVar(&s.spell, "spell", 0, "longest measured time of one run; 0 is each case's own")
 	f.BoolVar(&s.kafka, "kafka", true, "run Kafka too")
 	f.BoolVar(&s.apart, "apart", false, "give each of several brokers a file system of its own, if the user may make one")
@@ -93,6 +99,7 @@ func parse(args []string) (settings, error) {
 	f.Var(&s.distances, "distances", "run the cases at a distance, with these round trips between brokers: milliseconds, with commas")
 	f.BoolVar(&s.zones, "zones", false, "compare direct replication with replication through the bucket, with a network namespace per zone")
 	s.age.register(f)
+	s.deployed.register(f)
 	s.full.register(f)
 	s.sustained.register(f)
 	s.steady.register(f)
@@ -112,6 +119,9 @@ func compare(args []string) error {
 	if err != nil {
 		return err
 	}
+	if s.deployed.redraw {
+		return s.redrawDeployed()
+	}
 	if s.volume.on && s.volume.device.MiBps > 0 && os.Getenv(ownMountsVar) == "" {
 		return inNamespace(mountNamespace, ownMountsVar)
 	}
@@ -130,6 +140,9 @@ func compare(args []string) error {
 	}
 	if s.age.on {
 		return s.runAge(path)
+	}
+	if s.deployed.on {
+		return s.runDeployed(path, only)
 	}
 	if s.zones {
 		return s.runZones(path, only)

@@ -36,10 +36,15 @@ func cpuSeconds(pid int) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
+	return statSeconds(text)
+}
+
+// statSeconds is the CPU time in the stat file of a process or a thread.
+func statSeconds(text []byte) (float64, error) {
 	// The second field is the program's name in brackets and may hold anything.
 	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	if len(fields) < 13 {
-		return 0, fmt.Errorf("/proc/%d/stat has %d fields", pid, len(fields))
+		return 0, fmt.Errorf("the stat file %q has only %d fields", text, len(fields))
 	}
 	user, err := strconv.ParseFloat(fields[11], 64)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 const (
@@ -33,10 +34,8 @@ func (securedCase) size() int   { return 1 }
 
 func (securedCase) run(t *table, systems []*system, s settings) error {
 	keystore := filepath.Join(s.dir, "keystore.pem")
-	pem, err := exec.Command("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=bench",
-		"-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "-").Output()
-	if err = errors.Join(err, os.WriteFile(keystore, pem, 0o600)); err != nil {
-		return fmt.Errorf("create a certificate with openssl: %w", err)
+	if _, err := createKeystore(keystore); err != nil {
+		return err
 	}
 	for _, sys := range systems {
 		if err := sys.secure(keystore); err != nil {
@@ -59,8 +58,22 @@ func (securedCase) run(t *table, systems []*system, s settings) error {
 	return nil
 }
 
-// login directs a load to a SASL_SSL listener. The zero value means plaintext.
-type login struct{ Address, Truststore string }
+// createKeystore writes a key and its self-signed certificate to a PEM file, and returns the file's content.
+func createKeystore(file string) ([]byte, error) {
+	pem, err := exec.Command("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=bench",
+		"-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "-").Output()
+	if err = errors.Join(err, os.WriteFile(file, pem, 0o600)); err != nil {
+		return nil, fmt.Errorf("create a certificate with openssl: %w", err)
+	}
+	return pem, nil
+}
+
+// login directs a load to SASL_SSL listeners. The zero value means plaintext.
+type login struct {
+	Address    string // with commas
+	Truststore string
+	SCRAM      bool // SCRAM-SHA-256 instead of PLAIN
+}
 
 // secure restarts a system of one broker. It stays secured, so securedCase must be the last experiment.
 func (s *system) secure(keystore string) error {
@@ -69,7 +82,7 @@ func (s *system) secure(keystore string) error {
 		return err
 	}
 	b := s.brokers[0]
-	s.login = login{fmt.Sprint("127.0.0.1:", port), keystore}
+	s.login = login{Address: fmt.Sprint("127.0.0.1:", port), Truststore: keystore}
 	clients := "PLAINTEXT://" + b.address + ",SASL_SSL://" + s.login.Address
 	s.stop()
 	for _, setting := range []string{
@@ -102,6 +115,10 @@ func createACLs(ctx context.Context, admin *kadm.Client) error {
 		pattern := []kadm.ACLPattern{kadm.ACLPatternLiteral, kadm.ACLPatternPrefixed}[tenant%2]
 		grants = append(grants, kadm.NewACLs().Allow(fmt.Sprint("User:tenant-", tenant)).Topics(topics...).ResourcePatternType(pattern))
 	}
+	return allowReadAndWrite(ctx, admin, grants...)
+}
+
+func allowReadAndWrite(ctx context.Context, admin *kadm.Client, grants ...*kadm.ACLBuilder) error {
 	for _, grant := range grants {
 		results, err := admin.CreateACLs(ctx, grant.Operations(kadm.OpRead, kadm.OpWrite))
 		if i := slices.IndexFunc(results, func(r kadm.CreateACLsResult) bool { return r.Err != nil }); i >= 0 {
@@ -125,6 +142,11 @@ func (o loadOptions) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(pem)
-	return kgo.NewClient(append(opts, kgo.SeedBrokers(o.Login.Address), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}),
-		kgo.SASL(plain.Auth{User: securedUser, Pass: securedPassword}.AsMechanism()))...)
+
+	mechanism := plain.Auth{User: securedUser, Pass: securedPassword}.AsMechanism()
+	if o.Login.SCRAM {
+		mechanism = scram.Auth{User: securedUser, Pass: securedPassword}.AsSha256Mechanism()
+	}
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(strings.Split(o.Login.Address, ",")...),
+		kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(mechanism))...)
 }
