@@ -1,55 +1,53 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
-	"syscall"
+	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
 	oldWeeks = 10
 	// ageNoise is the ratio up to which a cost counts as unchanged.
 	ageNoise = 1.5
-	// ageRequests is the number of writes in one sample. A sample has four times as many fetches, which are cheaper.
-	ageRequests = 500
 	// chartsExpire is how long a broker keeps the console's charts of a deleted group or topic, and one more sample.
 	chartsExpire = 15*time.Minute + 5*time.Second
 )
 
-// ageSettings are the flags of the comparison between a young and an old cluster.
+// ageSettings are the flags of the comparison between a new, a young and an old cluster.
 type ageSettings struct {
 	on    bool
 	scale float64
+	wait  time.Duration
 }
 
 func (a *ageSettings) register(f *flag.FlagSet) {
-	f.BoolVar(&a.on, "age", false, "compare clusters with the history of one week and of ten")
+	f.BoolVar(&a.on, "age", false, "compare clusters with no history, one week and ten; -only then chooses kinds of history by name")
 	f.Float64Var(&a.scale, "age-scale", 1, "with -age, the factor for the number of events in a week")
+	f.DurationVar(&a.wait, "age-wait", chartsExpire,
+		"with -age, the time in which transactional ids expire; below the default, the heap includes the console's charts; 0 omits expired history")
 }
 
-// ageCost is a figure that both clusters are compared by.
-type ageCost struct {
-	what    string
-	linear  bool // it may grow with retained history
-	measure func(*agedCluster) (float64, error)
-}
+// agedClusters have the history of no week, of one, and of oldWeeks.
+type agedClusters [3]*agedCluster
 
-var ageCosts = []ageCost{
-	{what: "write, CPU µs", measure: (*agedCluster).writeCost},
-	{what: "`read_committed` fetch, CPU µs", measure: (*agedCluster).fetchCost},
-	{what: "live heap, MB", linear: true, measure: func(c *agedCluster) (float64, error) { return liveHeapMB(c.brokers[0].http) }},
-	{what: "start after kill -9, CPU ms", linear: true, measure: func(c *agedCluster) (float64, error) { return c.returnCost(false) }},
-	{what: "replacement, CPU ms", linear: true, measure: func(c *agedCluster) (float64, error) { return c.returnCost(true) }},
+// ageFigures has a cost for each of agedClusters.
+type ageFigures [len(agedClusters{})]float64
+
+func (all agedClusters) inParallel(f func(*agedCluster) error) error {
+	errs := make([]error, len(all))
+	var running sync.WaitGroup
+	for i, c := range all {
+		running.Go(func() { errs[i] = f(c) })
+	}
+	running.Wait()
+	return errors.Join(errs...)
 }
 
 // runAge compares the clusters while they retain their history, and again after it has expired. It fails if a cost has
@@ -58,93 +56,124 @@ func (s settings) runAge(path string) error {
 	if s.age.scale <= 0 || s.pairs < 1 {
 		return errors.New("-age-scale and -pairs must be positive")
 	}
+	only, err := regexp.Compile(s.only)
+	if err != nil {
+		return err
+	}
 
-	var clusters [2]*agedCluster
-	for i, weeks := range []float64{1, oldWeeks} {
-		c := new(agedCluster)
+	r := ageReport{settings: s}
+	for i, weeks := range []float64{0, 1, oldWeeks} {
+		c := &agedCluster{weeks: weeks * s.age.scale, kinds: only, idExpiration: s.age.wait}
 		defer c.close()
 		if err := c.open(path, filepath.Join(s.dir, fmt.Sprint("weeks-", weeks)), s.with); err != nil {
 			return err
 		}
-		if err := c.generate(weeks * s.age.scale); err != nil {
-			return err
-		}
-		clusters[i] = c
+		r.clusters[i] = c
 	}
 
-	report := ageReport{settings: s, clusters: clusters}
-	if err := report.compare("retained"); err != nil {
-		return err
-	}
-
-	for _, c := range clusters {
-		if err := c.expire(); err != nil {
+	for _, kind := range weekOfHistory {
+		if err := r.clusters.inParallel(func(c *agedCluster) error { return c.generate(kind) }); err != nil {
 			return err
 		}
 	}
-	progress("waiting %v for the console's charts to expire", chartsExpire)
-	time.Sleep(chartsExpire)
+	generated := time.Now()
 
-	if err := report.compare("expired"); err != nil {
-		return err
+	err = r.compare("retained")
+	if err == nil && s.age.wait > 0 {
+		err = r.compareExpired(generated)
 	}
-	return report.print()
+	return errors.Join(err, r.print())
 }
 
 type ageReport struct {
 	settings
-	clusters [2]*agedCluster
+	clusters agedClusters
 	rows     []string
 	grown    []error
 }
 
-// compare samples the clusters in turn, so that other load on the machine affects both alike.
+func (r *ageReport) compareExpired(generated time.Time) error {
+	if err := r.clusters.inParallel((*agedCluster).expire); err != nil {
+		return err
+	}
+
+	wait := r.age.wait
+	if wait < chartsExpire {
+		wait -= time.Since(generated)
+	}
+	progress("waiting %v for transactional ids and the console's charts to expire", wait.Round(time.Second))
+	time.Sleep(wait)
+
+	if err := r.clusters.inParallel((*agedCluster).awaitExpiredIDs); err != nil {
+		return err
+	}
+	return r.compare("expired")
+}
+
 func (r *ageReport) compare(history string) error {
-	for _, c := range r.clusters {
-		if err := c.writeLiveData(); err != nil {
-			return err
-		}
+	if err := r.clusters.inParallel((*agedCluster).writeLiveData); err != nil {
+		return err
+	}
+	if err := r.saveProfiles(history); err != nil {
+		return err
 	}
 
 	for _, cost := range ageCosts {
-		var samples [2][]float64
-		for n := range 2 * r.pairs {
-			sample, err := cost.measure(r.clusters[n%2])
+		var samples [len(ageFigures{})][]float64
+		for range r.pairs {
+			figures, err := cost.measure(r.clusters)
 			if err != nil {
 				return fmt.Errorf("%s with %s history: %w", cost.what, history, err)
 			}
-			samples[n%2] = append(samples[n%2], sample)
+			for i, figure := range figures {
+				samples[i] = append(samples[i], figure)
+			}
 		}
-		r.add(history, cost, middle(samples[0]), middle(samples[1]))
+		r.add(history, cost, middle(samples[0]), middle(samples[1]), middle(samples[2]))
 	}
-	return r.saveHeaps(history)
+	return nil
 }
 
-func (r *ageReport) saveHeaps(history string) error {
+// saveProfiles saves the heap of the young and the old leader, and their CPU during writes.
+func (r *ageReport) saveProfiles(history string) error {
 	if r.profiles == "" {
 		return nil
 	}
-	return errors.Join(
-		r.clusters[0].brokers[0].fetch(filepath.Join(r.profiles, history+"-young.pprof"), "heap?gc=1"),
-		r.clusters[1].brokers[0].fetch(filepath.Join(r.profiles, history+"-old.pprof"), "heap?gc=1"))
+
+	for i, age := range []string{"young", "old"} {
+		c := r.clusters[i+1]
+		name := filepath.Join(r.profiles, history+"-"+age)
+		if err := errors.Join(c.brokers[0].fetch(name+".pprof", "heap?gc=1"), c.profileWrites(name+"-cpu.pprof")); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func (r *ageReport) add(history string, cost ageCost, young, old float64) {
-	limit := ageNoise
-	if cost.linear && history == "retained" {
-		limit = oldWeeks
+// ageLimit returns the most that the old cluster may cost. A cost that may grow is also held to its part without the
+// fixed costs of a new cluster, which would hide a growth that is faster than linear.
+func ageLimit(mayGrow bool, fixed, young float64) float64 {
+	if !mayGrow {
+		return ageNoise * young
 	}
-	if old > limit*young {
+
+	week := max(young-fixed, fixed/4) // A smaller difference is within the noise of both figures.
+	return min(oldWeeks*young, fixed+ageNoise*oldWeeks*week)
+}
+
+func (r *ageReport) add(history string, cost ageCost, fixed, young, old float64) {
+	limit := ageLimit(cost.linear && history == "retained", fixed, young)
+	if old > limit {
 		r.grown = append(r.grown, fmt.Errorf("%s has grown %.1f times with %s history", cost.what, old/young, history))
 	}
 
-	row := fmt.Sprintf("| %s | %s | %.1f | %.1f | %.2f | %g |", history, cost.what, young, old, old/young, limit)
+	row := fmt.Sprintf("| %s | %s | %.1f | %.1f | %.1f | %.1f |", history, cost.what, fixed, young, old, limit)
 	r.rows = append(r.rows, row)
 	progress("%s", row)
 }
 
 func (r *ageReport) print() error {
-	text := fmt.Sprintf("Scale %g, median of %d.\n\n| history | cost | one week | ten weeks | ratio | limit |\n%s|\n%s\n",
+	text := fmt.Sprintf("Scale %g, median of %d.\n\n| history | cost | new | one week | ten weeks | limit |\n%s|\n%s\n",
 		r.age.scale, r.pairs, strings.Repeat("| --- ", 6), strings.Join(r.rows, "\n"))
 	fmt.Print(text)
 
@@ -153,74 +182,4 @@ func (r *ageReport) print() error {
 		err = errors.Join(err, os.WriteFile(r.out, []byte(text), 0o644))
 	}
 	return err
-}
-
-// cpuPerRequest returns the microseconds that all brokers spend on each of n requests.
-func (c *agedCluster) cpuPerRequest(n int, request func(context.Context, int) error) (float64, error) {
-	before, err := cpuOf(c.pids())
-	if err != nil {
-		return 0, err
-	}
-	if err := repeat(n, 1, request); err != nil {
-		return 0, err
-	}
-
-	after, err := cpuOf(c.pids())
-	return (after - before) * 1e6 / float64(n), err
-}
-
-func (c *agedCluster) writeCost() (float64, error) {
-	return c.cpuPerRequest(ageRequests, func(ctx context.Context, _ int) error {
-		return c.client.ProduceSync(ctx, kgo.StringRecord("live")).FirstErr()
-	})
-}
-
-func (c *agedCluster) fetchCost() (float64, error) {
-	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.FetchOffset = c.liveFrom
-	partition.PartitionMaxBytes = 4096
-
-	req := kmsg.NewPtrFetchRequest()
-	req.IsolationLevel = 1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: agedTopic, TopicID: c.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-
-	return c.cpuPerRequest(4*ageRequests, func(ctx context.Context, _ int) error {
-		resp, err := req.RequestWith(ctx, c.client.Broker(1))
-		if err != nil {
-			return err
-		}
-		if len(resp.Topics) == 0 {
-			return fmt.Errorf("the fetch has failed with error code %d", resp.ErrorCode)
-		}
-		if p := resp.Topics[0].Partitions[0]; len(p.AbortedTransactions) == 0 {
-			return errors.Join(errors.New("the fetch lists no aborted transaction"), kerr.ErrorForCode(p.ErrorCode))
-		}
-		return nil
-	})
-}
-
-// returnCost kills the last broker, and returns the milliseconds of CPU that its successor takes until the cluster is healthy.
-func (c *agedCluster) returnCost(emptyDisk bool) (float64, error) {
-	last := len(c.brokers) - 1
-	b := c.brokers[last]
-	b.signal(syscall.SIGKILL)
-	b.reap()
-	if emptyDisk {
-		if err := os.RemoveAll(c.dataDirs[last]); err != nil {
-			return 0, err
-		}
-	}
-
-	if err := c.startLast(); err != nil {
-		return 0, err
-	}
-	if err := c.awaitStored(agedTopic, func(bytes int64) bool { return bytes > 0 }); err != nil {
-		return 0, err
-	}
-	if err := c.awaitHealth(); err != nil {
-		return 0, err
-	}
-
-	seconds, err := cpuSeconds(b.pid())
-	return seconds * 1e3, err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +27,8 @@ const (
 	agedQueue  = "jobs"
 	ageWorkers = 16
 
+	abandonedID = "abandoned-" // the prefix of transactional ids that are used once
+
 	uploadInterval     = "sluice.remote.upload.interval.ms"
 	producerExpiration = "producer.id.expiration.ms"
 )
@@ -38,12 +41,15 @@ var promptCleanup = []string{
 	"log.cleaner.backoff.ms=1000", "log.cleaner.delete.retention.ms=1000",
 }
 
-// weekOfHistory is what clients do in a week. Trims come first, so that they delete none of the rest.
-var weekOfHistory = []struct {
+type historyKind struct {
 	what     string
 	count    float64
 	generate func(c *agedCluster, n int) error
-}{
+}
+
+// weekOfHistory is what clients do in a week. Trims come first, so that they delete none of the rest. Transactional ids
+// come last, because only time expires them.
+var weekOfHistory = []historyKind{
 	{what: "trims", count: 20_160, generate: (*agedCluster).trim},
 	{what: "transactions", count: 20_160, generate: (*agedCluster).transact},
 	{what: "producers", count: 20_160, generate: (*agedCluster).addProducers},
@@ -52,10 +58,15 @@ var weekOfHistory = []struct {
 	{what: "topics", count: 168, generate: (*agedCluster).churnTopics},
 	{what: "uploads and backups", count: 168, generate: (*agedCluster).upload},
 	{what: "elections", count: 168, generate: (*agedCluster).elect},
+	{what: "transactional ids", count: 2_016, generate: (*agedCluster).addTransactionalIDs},
 }
 
 // agedCluster is three brokers with a tiered topic of one partition. Broker 1 leads it, and is never restarted.
 type agedCluster struct {
+	weeks        float64
+	kinds        *regexp.Regexp // the other kinds of history happen only once
+	idExpiration time.Duration  // of transactional ids; 0 is the default
+
 	*system
 	store    *objectStore
 	client   *kgo.Client
@@ -63,6 +74,9 @@ type agedCluster struct {
 	topicID  [16]byte
 	groups   []string
 	liveFrom int64 // the first offset after the history
+
+	idleRates        []float64 // CPU seconds per second, since the live data was written
+	replacementPeaks []float64
 }
 
 func (c *agedCluster) open(path, dir, with string) (err error) {
@@ -78,6 +92,9 @@ func (c *agedCluster) open(path, dir, with string) (err error) {
 	c.override("auto.leader.rebalance.enable=false")
 	c.override("sluice.balancer.enable=false")
 	c.override("follower.fetch.last.tiered.offset.enable=false") // a replacement copies the history
+	if c.idExpiration > 0 {
+		c.override(fmt.Sprint("transactional.id.expiration.ms=", c.idExpiration.Milliseconds()))
+	}
 	if _, err := c.start(); err != nil {
 		return err
 	}
@@ -151,13 +168,16 @@ func repeat(n, workers int, step func(ctx context.Context, i int) error) error {
 	return cmp.Or(errs...)
 }
 
-func (c *agedCluster) generate(weeks float64) error {
-	for _, kind := range weekOfHistory {
-		n := int(math.Ceil(kind.count * weeks))
+// generate adds at least one event, so that a new cluster has the fixed costs of every feature.
+func (c *agedCluster) generate(kind historyKind) error {
+	n := 1
+	if c.weeks > 0 && c.kinds.MatchString(kind.what) {
+		n = int(math.Ceil(kind.count * c.weeks))
 		progress("%d %s", n, kind.what)
-		if err := kind.generate(c, n); err != nil {
-			return fmt.Errorf("generate %s: %w", kind.what, err)
-		}
+	}
+
+	if err := kind.generate(c, n); err != nil {
+		return fmt.Errorf("generate %s: %w", kind.what, err)
 	}
 	return nil
 }
@@ -237,6 +257,27 @@ func (c *agedCluster) addProducers(n int) error {
 			return err
 		}
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+}
+
+func (c *agedCluster) addTransactionalIDs(n int) error {
+	return repeat(n, ageWorkers, func(ctx context.Context, i int) error {
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID = new(fmt.Sprint(abandonedID, i))
+		req.TransactionTimeoutMillis = 60_000
+
+		resp, err := req.RequestWith(ctx, c.client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+}
+
+func (c *agedCluster) awaitExpiredIDs() error {
+	return c.poll("the expiry of transactional ids", func(ctx context.Context, admin *kadm.Client) (bool, error) {
+		listed, err := admin.ListTransactions(ctx, nil, nil)
+		return !slices.ContainsFunc(listed.TransactionalIDs(), func(id string) bool { return strings.HasPrefix(id, abandonedID) }), err
 	})
 }
 
@@ -327,6 +368,7 @@ func (c *agedCluster) expire() error {
 }
 
 func (c *agedCluster) writeLiveData() error {
+	c.idleRates = nil
 	if err := c.lead(1); err != nil {
 		return err
 	}
