@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/index"
+	"github.com/sluicelog/sluice/log/internal/aborted"
 )
 
 // AbortedTxn is one entry of .txnindex.
@@ -37,36 +38,40 @@ func (s *Segment) AppendAborted(a AbortedTxn) error {
 // Aborted lists the aborted transactions whose markers are in this segment, in marker order. A
 // corruption error means that the file must be made again from the batches: SetAborted.
 func (s *Segment) Aborted() ([]AbortedTxn, error) {
-	txns, _, err := AbortedBetween(s, 0, math.MaxInt64)
+	txns, _, err := s.AbortedList().Between(0, math.MaxInt64)
 	return txns, err
 }
 
-// AbortedBetween is Aborted for the transactions that end at or after from and begin before to. It reads only that part
-// of the list. complete means that no later segment lists another.
-func AbortedBetween(s *Segment, from, to kafkaproto.Offset) (txns []AbortedTxn, complete bool, err error) {
-	err = withTxns(s, func(t txnList) (err error) {
-		txns, complete, err = t.between(s, from, to)
+// AbortedList reads and replaces the list in parts. It is for the other packages of log, and is not part of the API.
+func (s *Segment) AbortedList() aborted.List { return abortedList{s: s} }
+
+// abortedList implements aborted.List.
+type abortedList struct{ s *Segment }
+
+func (l abortedList) Between(from, to kafkaproto.Offset) (txns []AbortedTxn, complete bool, err error) {
+	err = withTxns(l.s, func(t txnList) (err error) {
+		txns, complete, err = t.between(l.s, from, to)
 		return err
 	})
 	return txns, complete, err
 }
 
-// LastAborted returns the offset of the last marker that Aborted lists, or -1.
-func LastAborted(s *Segment) (last kafkaproto.Offset, err error) {
-	err = withTxns(s, func(t txnList) error {
+func (l abortedList) Last() (last kafkaproto.Offset, err error) {
+	err = withTxns(l.s, func(t txnList) error {
 		last = t.lastMarker()
 		return nil
 	})
 	return last, err
 }
 
-// VerifyAborted returns the error of Aborted, without holding the list in memory.
-func VerifyAborted(s *Segment) error {
-	return withTxns(s, func(t txnList) error {
-		_, err := loadTxns(s, t.stored(), false)
+func (l abortedList) Verify() error {
+	return withTxns(l.s, func(t txnList) error {
+		_, err := loadTxns(l.s, t.stored(), false)
 		return err
 	})
 }
+
+func (l abortedList) Rewrite() aborted.Writer { return &abortedWriter{s: l.s} }
 
 func withTxns(s *Segment, read func(txnList) error) error {
 	if err := s.usable(); err != nil {
@@ -109,18 +114,13 @@ func currentTxns(s *Segment) (txnList, error) {
 	return t, nil
 }
 
-// AbortedWriter is SetAborted for a list that may not fit in memory. A long list overwrites the old one as it grows, so
-// the segment's list counts as corrupt until Commit. A segment has one writer at a time, and no AppendAborted meanwhile.
-type AbortedWriter struct {
+// abortedWriter implements aborted.Writer.
+type abortedWriter struct {
 	s    *Segment
 	txns txnList
 }
 
-// NewAbortedWriter begins an empty list.
-func NewAbortedWriter(s *Segment) *AbortedWriter { return &AbortedWriter{s: s} }
-
-// Add appends a transaction whose marker follows those of the others.
-func (w *AbortedWriter) Add(a AbortedTxn) {
+func (w *abortedWriter) Add(a AbortedTxn) {
 	s := w.s
 	w.txns.recent = append(w.txns.recent, a)
 	if !w.txns.spillDue(s) {
@@ -141,12 +141,11 @@ func (w *AbortedWriter) Add(a AbortedTxn) {
 
 // SetAborted replaces the list.
 func (s *Segment) SetAborted(txns []AbortedTxn) error {
-	w := AbortedWriter{s: s, txns: txnList{recent: slices.Clone(txns)}}
+	w := abortedWriter{s: s, txns: txnList{recent: slices.Clone(txns)}}
 	return w.Commit()
 }
 
-// Commit replaces the segment's list.
-func (w *AbortedWriter) Commit() error {
+func (w *abortedWriter) Commit() error {
 	s, txns := w.s, w.txns
 	s.flush.Lock()
 	defer s.flush.Unlock()

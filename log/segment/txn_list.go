@@ -111,7 +111,7 @@ func markersBefore(txns []index.Txn, off kafkaproto.Offset) int {
 	return sort.Search(len(txns), func(i int) bool { return txns[i].LastOffset >= off })
 }
 
-// between implements AbortedBetween.
+// between implements aborted.List.Between.
 func (t txnList) between(s *Segment, from, to kafkaproto.Offset) (found []index.Txn, complete bool, err error) {
 	collect := func(txns []index.Txn) {
 		for i := markersBefore(txns, from); i < len(txns) && !complete; i++ {

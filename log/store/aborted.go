@@ -24,7 +24,7 @@ func listAborted(segs, wanted []*segment.Segment, hw kafkaproto.Offset) error {
 	replay.forget = func(kafkaproto.Offset) { state.Expire(math.MaxInt64) }
 
 	for _, seg := range segs {
-		list := segment.NewAbortedWriter(seg)
+		list := seg.AbortedList().Rewrite()
 		replace := slices.Contains(wanted, seg)
 		replay.aborted = func(a segment.AbortedTxn) error {
 			if replace {
@@ -81,13 +81,13 @@ func repairAborted(l *Log, seg *segment.Segment) error {
 	l.prod.Lock()
 	defer l.prod.Unlock()
 
-	if err := segment.VerifyAborted(seg); !kafkaproto.IsCorrupt(err) {
+	if err := seg.AbortedList().Verify(); !kafkaproto.IsCorrupt(err) {
 		return err
 	}
 	return l.rebuildAborted(seg)
 }
 
-// abortedBetween is segment.AbortedBetween for consecutive segments. It repairs corrupt lists.
+// abortedBetween is aborted.List.Between for consecutive segments. It repairs corrupt lists.
 func abortedBetween(l *Log, segs []*segment.Segment, from, to kafkaproto.Offset) ([]segment.AbortedTxn, error) {
 	var all []segment.AbortedTxn
 	for _, seg := range segs[max(segmentAt(segs, from), 0):] {
@@ -95,10 +95,10 @@ func abortedBetween(l *Log, segs []*segment.Segment, from, to kafkaproto.Offset)
 			break
 		}
 
-		list, complete, err := segment.AbortedBetween(seg, from, to)
+		list, complete, err := seg.AbortedList().Between(from, to)
 		if kafkaproto.IsCorrupt(err) {
 			if err = repairAborted(l, seg); err == nil {
-				list, complete, err = segment.AbortedBetween(seg, from, to)
+				list, complete, err = seg.AbortedList().Between(from, to)
 			}
 		}
 		if err != nil {
@@ -113,14 +113,14 @@ func abortedBetween(l *Log, segs []*segment.Segment, from, to kafkaproto.Offset)
 	return all, nil
 }
 
-// lastAbortedIn is segment.LastAborted. It repairs a corrupt list.
+// lastAbortedIn is aborted.List.Last. It repairs a corrupt list.
 func lastAbortedIn(l *Log, seg *segment.Segment) (kafkaproto.Offset, error) {
-	last, err := segment.LastAborted(seg)
+	last, err := seg.AbortedList().Last()
 	if !kafkaproto.IsCorrupt(err) {
 		return last, err
 	}
 	if err := repairAborted(l, seg); err != nil {
 		return 0, err
 	}
-	return segment.LastAborted(seg)
+	return seg.AbortedList().Last()
 }

@@ -307,7 +307,7 @@ func (r *logRecovery) aborted(from kafkaproto.Offset) error {
 		to, recovered := r.txnsTo[seg]
 		var err error
 		if !segment.Cataloged(seg) { // otherwise its first reader checks the list
-			_, err = segment.LastAborted(seg)
+			_, err = seg.AbortedList().Last()
 		}
 		switch {
 		case kafkaproto.IsCorrupt(err), recovered && to < min(seg.NextOffset(), from), r.partial(seg),
@@ -371,7 +371,7 @@ func (r *logRecovery) restoreAborted(a segment.AbortedTxn) error {
 		return seg.AppendAborted(a)
 	}
 
-	last, err := segment.LastAborted(seg)
+	last, err := seg.AbortedList().Last()
 	if kafkaproto.IsCorrupt(err) || (err == nil && last < a.LastOffset) {
 		r.txnsTo[seg] = seg.BaseOffset()
 		return nil

@@ -377,7 +377,7 @@ func (l *Log) flushIndexes(seg *segment.Segment) error {
 	if err := seg.FlushIndexes(); err != nil {
 		return err
 	}
-	last, err := segment.LastAborted(seg)
+	last, err := seg.AbortedList().Last()
 	if err != nil || last < 0 {
 		return err
 	}

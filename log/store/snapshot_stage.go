@@ -249,7 +249,7 @@ func (s *Staging) addLists() error {
 		if err := seg.Seal(); err != nil {
 			return err
 		}
-		last, err := segment.LastAborted(seg)
+		last, err := seg.AbortedList().Last()
 		if err != nil {
 			return err
 		}

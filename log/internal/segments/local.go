@@ -83,9 +83,9 @@ func (s *local) Aborted() ([]segment.AbortedTxn, error) {
 	return list, err
 }
 
-// AbortedBetween is segment.AbortedBetween, with an *AbortedListError for a corrupt list.
+// AbortedBetween is aborted.List.Between, with an *AbortedListError for a corrupt list.
 func AbortedBetween(seg *segment.Segment, from, to kafkaproto.Offset) ([]segment.AbortedTxn, bool, error) {
-	list, complete, err := segment.AbortedBetween(seg, from, to)
+	list, complete, err := seg.AbortedList().Between(from, to)
 	if kafkaproto.IsCorrupt(err) {
 		err = &AbortedListError{Segment: seg, Err: err}
 	}
