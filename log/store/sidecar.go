@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"strconv"
 	"strings"
@@ -71,21 +72,13 @@ func (l *Log) takeSnapshotLocked(end kafkaproto.Offset) sidecar {
 // and the log behind that, give the same state. Of a compacted log they are synced, as compaction
 // may have taken away what stands behind the older one. The caller holds dirMu.
 func (l *Log) writeSidecar(sc sidecar) {
-	l.reportInDir(jobs.Job{Name: "producer_snapshot"}, l.trySidecar(sc), l.retrySidecar)
+	l.reportInDir(jobs.Job{Name: "producer_snapshot"}, l.trySidecar(sc), func() error { return l.trySidecar(l.snapshotNow()) })
 }
 
-// retrySidecar keeps a file that was written meanwhile. That may be the synced state of deleted segments, which an
-// unsynced copy would expose to a power loss.
-func (l *Log) retrySidecar() error {
-	sc := l.snapshotNow()
-	if l.sidecarAt.Load() == int64(sc.end) {
-		return nil
-	}
-	return l.trySidecar(sc)
-}
-
+// trySidecar never replaces a file with an unsynced one. That file may be the synced state of deleted segments, which a
+// power loss would then take.
 func (l *Log) trySidecar(sc sidecar) error {
-	if sc.state == nil || sc.cuts != l.raft.cuts { // cuts change under dirMu
+	if sc.state == nil || sc.cuts != l.raft.cuts || l.sidecarAt.Load() == int64(sc.end) { // cuts change under dirMu
 		return nil
 	}
 	sc = sc.encoded()
@@ -93,7 +86,8 @@ func (l *Log) trySidecar(sc sidecar) error {
 		return nil
 	}
 	fsys := vfs.FS(unsynced{l.store.fs})
-	if l.config.Load().Compact {
+	_, statErr := l.store.fs.Stat(path.Join(l.dir, sidecarName(sc.end, sidecarExt)))
+	if l.config.Load().Compact || !errors.Is(statErr, fs.ErrNotExist) {
 		fsys = l.store.fs
 	}
 	err := l.putSidecar(fsys, sc)
