@@ -5,6 +5,7 @@ package operations
 import (
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -65,6 +66,11 @@ func TestBackgroundJobsAreNamedAndRetried(t *testing.T) {
 			fault: vfs.Rule{Op: vfs.OpRemove, Glob: "*-delete"},
 			done:  has("*-delete", false),
 		},
+		"replica deletion": {
+			cause: func(s *site.Site) { s.Sluice("topic delete t --yes") },
+			fault: vfs.Rule{Op: vfs.OpRename, Glob: "t-0*"},
+			done:  has("t-0", false),
+		},
 		"metadata snapshot": {
 			broker: "metadata.log.max.snapshot.interval.ms=10000", cause: func(*site.Site) {},
 			fault: vfs.Rule{Op: vfs.OpCreate, Glob: "*.checkpoint*"},
@@ -100,21 +106,21 @@ func TestBackgroundJobsAreNamedAndRetried(t *testing.T) {
 	}
 }
 
-func TestFailedReplicaDeletionAsksForARestart(t *testing.T) {
+func TestFailedSyncOfADeletionAsksForARestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := site.Start(t, 1)
 		s.Sluice("topic create t -p 1")
 		s.Sluice("produce t", "x")
-		heal := bubble.FailFiles(s.Brokers[0], vfs.Rule{Op: vfs.OpRename, Glob: "t-0*"})
+		heal := bubble.FailFiles(s.Brokers[0], vfs.Rule{Op: vfs.OpSyncDir, Glob: filepath.Base(s.Brokers[0].DataDir())})
 		s.Sluice("topic delete t --yes")
+		heal()
 		time.Sleep(2 * time.Minute)
 
 		cleared := s.Problem("background_job_failing")
 		s.Expect(0, "(?s)replica deletion has failed on node 1.*restart the node", "cluster health")
 
-		heal()
 		s.Brokers[0].Restart()
 		cleared()
-		s.Poll("the deletion", func() bool { return len(s.Files(1, "t-0")) == 0 })
+		s.Poll("the deletion", func() bool { return len(s.Files(1, "t-0*")) == 0 })
 	})
 }

@@ -26,7 +26,7 @@ var steps = map[string][]string{
 	"controller/quorum":                              {"DeleteRecords"},
 	"cmd/sluice/internal/features/objects/tiering":   {"delete", "Delete"},
 	"log/internal/wal":                               {"Remove", "prepare", "abandon"},
-	"log/store":                                      {"removeFirst", "cutFilesLocked", "dropFrom", "swap", "placeSnapshot", "discardSegment", "removeRenamed"},
+	"log/store":                                      {"removeFirst", "cutFilesLocked", "dropFrom", "swap", "placeSnapshot", "discardSegment", "removeRenamed", "unlink"},
 	"replica/engine":                                 {"Delete", "DeleteRecords", "deleteRecords", "MoveLogStart"},
 	"cmd/sluice/internal/features/objects/ownership": {"Delete"},
 }

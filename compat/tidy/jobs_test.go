@@ -26,6 +26,9 @@ var reportedOtherwise = map[string]string{
 	"controller/quorum/enroll.go":         "the node is not ready",
 	"controller/quorum/founding_stall.go": "the node is not ready",
 	"controller/quorum/level.go":          "sluice cluster upgrade names the node",
+
+	"cmd/sluice/assembly/deletions.go": "the store's job replica_deletion",
+	"log/store/aside.go":               "the store's job replica_deletion",
 }
 
 // TestRetriedJobsReachHealth finds the background jobs by the warning that they log before a retry.

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"errors"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -58,6 +60,10 @@ func (s *Store) replacedSuffix(l *Log) string {
 
 // setAside gives a directory that ends in asideSuffix its lasting name.
 func (s *Store) setAside(id kafkaproto.PartitionID, from string) {
+	s.janitor.retries.Run(deletionOf(from), func() error { return s.trySetAside(id, from) })
+}
+
+func (s *Store) trySetAside(id kafkaproto.PartitionID, from string) error {
 	suffix := damagedSuffix
 	if _, err := s.fs.Stat(path.Join(from, divergedFile)); err == nil {
 		suffix = lostSuffix
@@ -65,9 +71,10 @@ func (s *Store) setAside(id kafkaproto.PartitionID, from string) {
 	name, dir := path.Base(from), strings.TrimSuffix(from, asideSuffix)+suffix
 	partition := name[:strings.LastIndexByte(name, '.')]
 	switch err := s.fs.Rename(from, dir); {
+	case errors.Is(err, fs.ErrNotExist): // the operator has removed it
 	case err != nil:
-		s.deletionFailed(err)
-		s.log.Warn("failed to rename a replaced replica's directory; the next start tries again", "directory", from, "error", err)
+		s.log.Warn("failed to rename a replaced replica's directory; retrying", "directory", from, "error", err)
+		return err
 	case suffix == lostSuffix:
 		s.log.Warn("kept a replica with committed records that its leader lacks; delete the directory if you do not need it",
 			"partition", partition, "directory", dir)
@@ -75,6 +82,7 @@ func (s *Store) setAside(id kafkaproto.PartitionID, from string) {
 		s.log.Info("keeping a corrupt replica's data until the replica is rebuilt", "partition", partition, "directory", dir)
 		s.aside.add(id, dir)
 	}
+	return nil
 }
 
 // MayHoldRecords reports whether DeleteLogs could remove records: those of the log, or of a replica that it has replaced.

@@ -74,20 +74,30 @@ func (s *Store) ReplaceLog(id kafkaproto.PartitionID) error { return s.ReplaceLo
 func (s *Store) deleteLogs(suffix func(*Log) string, ids ...kafkaproto.PartitionID) error {
 	var errs []error
 	var moved []deletion
-	var drops []journal.Record
 	for _, id := range ids {
 		d, err := s.moveAway(id, suffix)
 		if err != nil {
-			s.deletionFailed(err)
+			if d.gone == "" { // moveAway retries a rename
+				s.deletionFailed(err)
+			}
 			errs = append(errs, fmt.Errorf("delete log %w", err))
 			continue
 		}
 		moved = append(moved, d)
-		drops = append(drops, journal.Record{Group: id, Body: journal.Drop{}})
 	}
 	if len(moved) == 0 {
 		return errors.Join(errs...)
 	}
+	return errors.Join(append(errs, s.dropMoved(moved...))...)
+}
+
+// dropMoved completes the deletion of logs whose directories are renamed.
+func (s *Store) dropMoved(moved ...deletion) error {
+	var drops []journal.Record
+	for _, d := range moved {
+		drops = append(drops, journal.Record{Group: d.log.id, Body: journal.Drop{}})
+	}
+
 	// A crash before the drops are durable leaves groups, and directories under either name: the next start drops the
 	// renamed ones with their groups, and the others are deleted again by who knows that they are to go. A drop must not
 	// get ahead of its rename: the log would come back, and the journal know nothing of it.
@@ -98,19 +108,20 @@ func (s *Store) deleteLogs(suffix func(*Log) string, ids ...kafkaproto.Partition
 	}
 	if err != nil {
 		s.deletionFailed(err)
-		return errors.Join(append(errs, fmt.Errorf("delete %d logs: %w", len(moved), err))...)
+		return fmt.Errorf("delete %d logs: %w", len(moved), err)
 	}
 	for _, d := range moved {
 		if strings.HasSuffix(d.gone, deleteSuffix) {
 			s.janitor.removeLater(d.gone, renamedForDeletion, d.log.Config().FileDeleteDelay, d.bytes)
-		} else if d.gone != "" {
+		} else if strings.HasSuffix(d.gone, asideSuffix) {
 			s.setAside(d.log.id, d.gone)
 		}
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
-// moveAway ends a log and renames its directory. Nothing of it is synced.
+// moveAway ends a log and renames its directory. Nothing of it is synced. If the rename fails, the janitor
+// completes the deletion.
 func (s *Store) moveAway(id kafkaproto.PartitionID, suffix func(*Log) string) (deletion, error) {
 	s.mu.Lock()
 	l := s.mu.logs[id]
@@ -142,13 +153,21 @@ func (s *Store) moveAway(id kafkaproto.PartitionID, suffix func(*Log) string) (d
 	if gone = strings.TrimSuffix(gone, deleteSuffix) + suffix(l); err == nil && !strings.HasSuffix(gone, deleteSuffix) {
 		err = l.releaseWAL(wal.Urgent, math.MaxInt64) // no replay reaches a directory that is set aside
 	}
-	if err == nil {
-		l.dirMu.Lock()
-		err = s.fs.Rename(l.dir, gone)
-		l.dirMu.Unlock()
-	}
 	if err != nil {
 		return deletion{}, fmt.Errorf("%s: %w", l.tp, err)
 	}
-	return deletion{l, gone, bytes}, nil
+
+	d := deletion{log: l, gone: gone, bytes: bytes}
+	if err := d.rename(); err != nil {
+		s.retryDeletion(d, err)
+		return d, fmt.Errorf("%s: %w", l.tp, err)
+	}
+	return d, nil
+}
+
+func (d deletion) rename() error {
+	l := d.log
+	l.dirMu.Lock()
+	defer l.dirMu.Unlock()
+	return l.store.fs.Rename(l.dir, d.gone)
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/gate"
@@ -48,14 +49,20 @@ func (l *Log) reportInDir(job jobs.Job, err error, attempt func() error) {
 // removeRenamed unlinks a segment whose Delete has succeeded, so that no live file can have its names.
 // A failure is retried. The caller holds dirMu.
 func (l *Log) removeRenamed(seg *segment.Segment) {
-	l.retryInDir(jobs.Job{Name: "segment_removal", Item: segmentName(seg.BaseOffset())}, func() error {
-		err := seg.Remove()
-		if err != nil {
-			l.store.log.Warn("failed to remove an obsolete segment; its disk space is not freed; retrying",
-				"partition", l.tp.String(), "error", err)
-		}
-		return err
-	})
+	l.retryInDir(segmentRemoval(seg), func() error { return l.unlink(seg) })
+}
+
+func segmentRemoval(seg *segment.Segment) jobs.Job {
+	return jobs.Job{Name: "segment_removal", Item: segmentName(seg.BaseOffset())}
+}
+
+func (l *Log) unlink(seg *segment.Segment) error {
+	err := seg.Remove()
+	if err != nil {
+		l.store.log.Warn("failed to remove an obsolete segment; its disk space is not freed; retrying",
+			"partition", l.tp.String(), "error", err)
+	}
+	return err
 }
 
 // discardSegment renames and unlinks a segment that has left the list. The caller holds dirMu.
@@ -67,18 +74,14 @@ func (l *Log) discardSegment(seg *segment.Segment) error {
 	}
 
 	err := seg.Remove()
-	if err != nil && l.Offline() == nil { // A snapshot may reuse the names before a retry.
-		l.store.jobs.GiveUp(jobs.Job{Name: "segment_removal", Partition: l.tp}, err)
-	}
+	l.reportInDir(segmentRemoval(seg), err, func() error {
+		sameNames := func(live *segment.Segment) bool { return live.BaseOffset() == seg.BaseOffset() }
+		if slices.ContainsFunc(l.list.Local(), sameNames) { // a snapshot has replaced the files
+			return nil
+		}
+		return l.unlink(seg)
+	})
 	return errors.Join(renameErr, err)
-}
-
-// deletionFailed leaves a replica's deletion to the next start. A retry could rename the directory, or drop the journal
-// group, of a replica created since. The job names no partition, so that the deletion of that replica does not clear it.
-func (s *Store) deletionFailed(err error) {
-	if err != nil && !errors.Is(err, ErrClosed) {
-		s.jobs.GiveUp(jobs.Job{Name: "replica_deletion"}, err)
-	}
 }
 
 // jobFailure returns nil for a full disk and a closed gate. Health reports them already, and their end resumes the jobs.

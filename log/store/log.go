@@ -80,6 +80,7 @@ type Log struct {
 	epochsQueued atomic.Bool           // leader-epoch-checkpoint is not up to date
 	epochsSynced *[]segment.EpochStart // what of it is durable; dirMu guards it
 	startMarker  startMarker
+	startSyncDue bool // the marker must be synced; dirMu guards it
 
 	readAt, readMs atomic.Int64 // offset and time of a reader behind the others; see pages
 

@@ -54,17 +54,29 @@ func (m *startMarker) move(fsys vfs.FS, dir string, start kafkaproto.Offset) err
 // markStart raises the marker to the log start. A failure must not fail a deletion, which may be what frees the disk.
 // The log start of a forgetful replica is no proof of a deletion: its first segments may be lost. The caller holds dirMu.
 func (l *Log) markStart(sync bool) {
-	l.retryInDir(jobs.Job{Name: "log_start_checkpoint"}, func() error { return l.tryMarkStart(sync) })
+	l.startSyncDue = l.startSyncDue || sync
+	l.retryInDir(jobs.Job{Name: "log_start_checkpoint"}, l.tryMarkStart)
 }
 
-func (l *Log) tryMarkStart(sync bool) error {
+func (l *Log) tryMarkStart() error {
 	s, start := l.store, l.StartOffset()
-	if s.formatLevel() < feature.Level6 || start <= kafkaproto.Offset(l.startMarker) || l.Offline() != nil || l.forgetful.Load() {
+	marked := kafkaproto.Offset(l.startMarker)
+	current := start <= marked && (!l.startSyncDue || marked == 0)
+	if s.formatLevel() < feature.Level6 || current || l.Offline() != nil || l.forgetful.Load() {
 		return nil
 	}
-	err := l.startMarker.move(s.fs, l.dir, start)
-	if err == nil && sync {
+
+	// A sync that follows a failed one covers only what has changed since, so the marker must change first.
+	var err error
+	if start <= marked {
+		err = l.startMarker.move(s.fs, l.dir, marked-1)
+	}
+	if err == nil {
+		err = l.startMarker.move(s.fs, l.dir, max(start, marked))
+	}
+	if err == nil && l.startSyncDue {
 		err = s.fs.SyncDir(l.dir)
+		l.startSyncDue = err != nil
 	}
 	if err != nil {
 		s.log.Warn("failed to store the second copy of the log start offset; deleted records would return if the journal were lost; check the disk",

@@ -148,6 +148,8 @@ type Store struct {
 		logs   map[kafkaproto.PartitionID]*Log
 		names  map[kafkaproto.TopicPartition]*Log
 		sorted []*Log // of Logs; nil: to be made anew
+		// leaving are the logs whose deletion is being retried.
+		leaving []*Log
 		// absent are the groups of the journal that have no directory: why they cannot be used, or nil
 		// when nothing was in them.
 		absent map[kafkaproto.PartitionID]error
@@ -299,6 +301,9 @@ func (s *Store) openLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition,
 	if other := s.mu.names[tp]; other != nil {
 		return nil, fmt.Errorf("open log %s with topic id %s: its directory belongs to topic id %s",
 			tp, id.Topic, other.id.Topic)
+	}
+	if err := s.checkLeavingLocked(id, tp); err != nil {
+		return nil, err
 	}
 	if s.atMaxLogsLocked() {
 		return nil, fmt.Errorf("create log %s: this broker has %d partitions, and the open file limit allows no "+

@@ -70,7 +70,7 @@ func (b *Broker) removeReplicas(gone unwanted, remove func(...kafkaproto.Partiti
 			return
 		}
 		if err := b.Gate.Pass(fmt.Sprint("replicas ", ids), why, func() error { return remove(ids...) }); err != nil {
-			b.o.Logger.Error("failed to delete partitions; the next start tries again", "error", err)
+			b.o.Logger.Error("failed to delete partitions; the broker retries, unless health asks for a restart", "error", err)
 		}
 	}
 	pass(gone.deleted, gate.Command("DeleteTopics"))

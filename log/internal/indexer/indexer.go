@@ -1,7 +1,9 @@
 package indexer
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"sync"
@@ -37,6 +39,7 @@ type Indexer struct {
 	wake    chan struct{}
 	stop    chan struct{}
 	running sync.WaitGroup
+	retries *jobs.Queue // run by the goroutine
 
 	mu struct {
 		sync.Mutex
@@ -64,6 +67,7 @@ func New(env Env, o Options) *Indexer {
 	if env.Schemas == nil {
 		k.env.Schemas = func(string) selector.Schemas { return nil }
 	}
+	k.retries = jobs.NewQueue(cmp.Or(env.Jobs, jobs.NewTracker(env.Clock)))
 	if env.Admit == nil {
 		k.env.Admit = func(int64) error { return nil }
 	}
@@ -132,11 +136,15 @@ func (k *Indexer) run() {
 // Pass does one step for each log and one step of the file that is being made. It tells when to come again,
 // -1: when somebody calls.
 func (k *Indexer) Pass() time.Duration {
+	nextRetry := k.retries.Retry()
 	k.mu.Lock()
 	logs := slices.Clone(k.mu.logs)
 	k.mu.Unlock()
-	if len(logs) == 0 {
+	if len(logs) == 0 && nextRetry == math.MaxInt64 {
 		return -1
+	}
+	if len(logs) == 0 {
+		return nextRetry
 	}
 	wait := keysEvery
 	memory := int64(0)
@@ -190,14 +198,24 @@ func (k *Indexer) drop(l *Log) {
 // clear takes away what a log has that does not ask for indexes any more.
 func (k *Indexer) clear(l *Log) {
 	k.drop(l)
+	k.retries.Run(jobs.Job{Name: "key_index_removal", Partition: l.TP()}, func() error { return k.removeFiles(l) })
+}
+
+// removeFiles keeps the files of a log that has asked for indexes again, or whose directory may be a later replica's.
+func (k *Indexer) removeFiles(l *Log) (err error) {
+	if len(l.Fields()) > 0 || l.Offline() != nil {
+		return nil
+	}
+
 	l.HasFiles.Store(false)
 	for _, seg := range l.SegmentList() {
-		if err := seg.ForgetKeys(); err != nil {
-			k.env.Jobs.GiveUp(jobs.Job{Name: "key_index_removal", Partition: l.TP()}, err)
-			k.env.Logger.Warn("failed to remove an unused key index; it only takes disk space; the next start tries again",
-				"partition", l.TP().String(), "error", err)
-		}
+		err = cmp.Or(seg.ForgetKeys(), err)
 	}
+	if err != nil {
+		k.env.Logger.Warn("failed to remove an unused key index; it only takes disk space; retrying",
+			"partition", l.TP().String(), "error", err)
+	}
+	return err
 }
 
 // follow brings the tables of a log up to its high watermark, and writes those of sealed segments. It tells
@@ -343,14 +361,26 @@ func (k *Indexer) makeRoom(logs []*Log) error {
 		return nil
 	}
 
-	err := oldest.Roll()
+	err := k.roll(oldest, table.seg)
 	if vfs.IsNoSpace(err) { // the store reports a full disk, and the next pass tries again
 		return err
 	}
 	table.rolled = true
-	if err != nil {
-		k.env.Logger.Warn("failed to roll a segment to free key index memory; the memory stays in use until the next roll; check the disk",
-			"partition", oldest.TP().String(), "error", err)
+	job := jobs.Job{Name: "segment_rolling", Partition: oldest.TP(), Item: "keys"}
+	k.retries.Report(job, err, func() error { return k.roll(oldest, table.seg) })
+	return err
+}
+
+// roll ends a segment, unless that has happened meanwhile.
+func (k *Indexer) roll(l *Log, seg *segment.Segment) error {
+	if active, _ := l.Active(); active != seg || l.Offline() != nil {
+		return nil
+	}
+
+	err := l.Roll()
+	if err != nil && !vfs.IsNoSpace(err) {
+		k.env.Logger.Warn("failed to roll a segment to free key index memory; retrying; check the disk",
+			"partition", l.TP().String(), "error", err)
 	}
 	return err
 }
