@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
@@ -36,6 +37,11 @@ func (s *Server) newHTTP() *httpserver.Server {
 				src.Broker.ConnectionRejected(server.Rejection{
 					Listener: "HTTP", Addr: addr, Reason: server.RefusedTotal, Setting: "sluice.http.max.connections", Evicted: true,
 				})
+			}
+		},
+		Accepted: func(listener net.Addr, err error) {
+			if src := s.source.Load(); src != nil {
+				src.Store.Jobs().Report(jobs.Job{Name: "http_listener", Item: listener.String()}, err)
 			}
 		},
 		HandshakeFailed: func(remote, reason string) {

@@ -46,6 +46,8 @@ type Options struct {
 	Evicted func(netip.Addr)
 	// HandshakeFailed reports a failed TLS handshake.
 	HandshakeFailed func(remoteAddr, reason string)
+	// Accepted reports the result of each attempt to accept a connection; may be nil.
+	Accepted func(listener net.Addr, err error)
 }
 
 // Site is what an address serves.
@@ -104,6 +106,7 @@ func (s *Server) Listen(addr, setting string, site Site) (net.Addr, error) {
 }
 
 func (s *Server) serve(l net.Listener, encrypted bool, site Site) {
+	l = persistentListener{Listener: l, report: s.o.Accepted}
 	l = newPort(l, s.o.MaxConns, s.o.WriteTimeout, s.drop)
 	if encrypted {
 		l = tls.NewListener(l, s.o.TLS)

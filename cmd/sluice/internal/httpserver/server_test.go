@@ -10,9 +10,11 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +24,7 @@ import (
 type pipes struct {
 	t        *testing.T
 	accepted chan net.Conn
+	failures chan error
 	closed   chan struct{}
 	once     sync.Once
 }
@@ -30,6 +33,8 @@ func (p *pipes) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.accepted:
 		return c, nil
+	case err := <-p.failures:
+		return nil, err
 	case <-p.closed:
 		return nil, net.ErrClosed
 	}
@@ -84,7 +89,7 @@ func start(t *testing.T, o Options) *pipes {
 	mux.HandleFunc("/read", func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) })
 	mux.HandleFunc("/work", func(http.ResponseWriter, *http.Request) { time.Sleep(time.Minute) })
 	o.Logger = slog.New(slog.DiscardHandler)
-	s, p := New(o), &pipes{t: t, accepted: make(chan net.Conn), closed: make(chan struct{})}
+	s, p := New(o), &pipes{t: t, accepted: make(chan net.Conn), failures: make(chan error), closed: make(chan struct{})}
 	s.serve(p, false, Site{Probes: probes, Handler: mux, Reject: func(w http.ResponseWriter, status int, message string) {
 		http.Error(w, message, status)
 	}})
@@ -94,6 +99,22 @@ func start(t *testing.T, o Options) *pipes {
 		}
 	})
 	return p
+}
+
+func TestListenerSurvivesAcceptErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var results []error
+		p := start(t, Options{Accepted: func(_ net.Addr, err error) { results = append(results, err) }})
+		p.failures <- syscall.ENOBUFS
+		p.failures <- syscall.ENOMEM
+
+		if got := status(p.send(1, "GET /livez")); got != http.StatusOK {
+			t.Errorf("status %d after the errors", got)
+		}
+		if want := []error{syscall.ENOBUFS, syscall.ENOMEM, nil}; !slices.Equal(results, want) {
+			t.Errorf("reported %v, want %v", results, want)
+		}
+	})
 }
 
 func TestFullPortServesOtherAddresses(t *testing.T) {
