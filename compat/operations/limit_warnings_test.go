@@ -97,3 +97,26 @@ func TestLeakedClientsAreAnnounced(t *testing.T) {
 		s.Await(`limit for connections \(max.connections\).*"127.0.0.1"`, "cluster health")
 	})
 }
+
+func TestGroupSizeIsAnnounced(t *testing.T) {
+	for setting, join := range map[string]kgo.Opt{"group.max.size": kgo.ConsumerGroup("fleet"), "group.share.max.size": kgo.ShareGroup("fleet")} {
+		t.Run(setting, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := site.Start(t, 1, setting+"=5", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
+				s.Sluice("topic create jobs -p 1")
+				add := func(members int) {
+					for range members {
+						go s.Connect(join, kgo.ConsumeTopics("jobs")).PollFetches(t.Context())
+					}
+					time.Sleep(30 * time.Second)
+				}
+
+				add(3)
+				s.NoProblems()
+
+				add(1)
+				s.Await(`80 % of the limit for the members of a group \(`+setting+`\).*group "fleet"`, "cluster health")
+			})
+		})
+	}
+}

@@ -1,6 +1,10 @@
 package meta
 
 import (
+	"cmp"
+	"strings"
+	"unicode"
+
 	"github.com/sluicelog/sluice/kafkaproto/capacity"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
@@ -8,11 +12,10 @@ import (
 // Capacity reports the limits of the metadata. userBytes is the limit of a user for topics and group settings, and
 // userSchemaBytes that for schemas; 0 is no limit. It visits every topic, token and group with settings.
 func (i *Image) Capacity(userBytes, userSchemaBytes, nowMs int64, sink capacity.Sink) {
-	sink(capacity.Use{Limit: capacity.ScramUsers, Used: int64(treeLen(i.credentials.scram)), Max: maxScramUsers})
-	sink(capacity.Use{Limit: capacity.Quotas, Used: int64(treeLen(i.quotas)), Max: maxQuotaEntities})
-	sink(capacity.Use{Limit: capacity.Subscriptions, Used: int64(treeLen(i.clientMetrics)), Max: maxSubscriptions})
-	sink(capacity.Use{Limit: capacity.Mirrors, Used: int64(treeLen(i.mirrors.byName)), Max: maxMirrors})
-
+	i.scramCapacity(sink)
+	i.quotaCapacity(sink)
+	i.subscriptionCapacity(sink)
+	i.mirrorCapacity(sink)
 	i.aclCapacity(sink)
 	i.tokenCapacity(nowMs, sink)
 	i.groupConfigCapacity(userBytes, sink)
@@ -30,6 +33,70 @@ func reportShared(whole, each capacity.Use, users capacity.Tally, sink capacity.
 			sink(capacity.Use{Limit: each.Limit, Used: used, Max: each.Max, User: user})
 		}
 	}
+}
+
+// commonPrefix returns the leading letters that the most names share, or "" if no two do.
+func commonPrefix(names []string) string {
+	prefixes := capacity.Tally{}
+	for _, name := range names {
+		rest := strings.TrimLeftFunc(name, unicode.IsLetter)
+		prefixes[strings.TrimSuffix(name, rest)]++
+	}
+
+	if prefix, count := prefixes.Largest(); count > 1 {
+		return prefix
+	}
+	return ""
+}
+
+func (i *Image) scramCapacity(sink capacity.Sink) {
+	use := capacity.Use{Limit: capacity.ScramUsers, Used: int64(treeLen(i.credentials.scram)), Max: maxScramUsers}
+	if use.Near() {
+		var names []string
+		for credentials := range i.ScramUsers() {
+			names = append(names, credentials[0].User)
+		}
+		use.Prefix = commonPrefix(names)
+	}
+	sink(use)
+}
+
+// quotaCapacity names a user whose client ids have a tenth of the quotas.
+func (i *Image) quotaCapacity(sink capacity.Sink) {
+	use := capacity.Use{Limit: capacity.Quotas, Used: int64(treeLen(i.quotas)), Max: maxQuotaEntities}
+	if use.Near() {
+		users := capacity.Tally{}
+		var names []string
+		for rule := range treeAll(i.quotas) {
+			users[rule.Entity.User.Text]++
+			names = append(names, cmp.Or(rule.Entity.User.Text, rule.Entity.ClientID.Text))
+		}
+
+		use.Prefix = commonPrefix(names)
+		if user, count := users.Largest(); count >= use.Used/10 {
+			use.User = user
+		}
+	}
+	sink(use)
+}
+
+func (i *Image) subscriptionCapacity(sink capacity.Sink) {
+	use := capacity.Use{Limit: capacity.Subscriptions, Used: int64(treeLen(i.clientMetrics)), Max: maxSubscriptions}
+	if use.Near() {
+		use.Prefix = commonPrefix(i.ClientMetricsNames())
+	}
+	sink(use)
+}
+
+func (i *Image) mirrorCapacity(sink capacity.Sink) {
+	owners := capacity.Tally{}
+	for m := range i.Mirrors() {
+		owners[m.Owner]++
+	}
+
+	use := capacity.Use{Limit: capacity.Mirrors, Used: int64(treeLen(i.mirrors.byName)), Max: maxMirrors}
+	use.User, _ = owners.Largest()
+	sink(use)
 }
 
 func (i *Image) aclCapacity(sink capacity.Sink) {

@@ -10,6 +10,7 @@ const (
 	StateMemory           Limit = "state_memory"
 	UserProducers         Limit = "user_producers"
 	UserState             Limit = "user_state"
+	GroupMembers          Limit = "group_members"
 	ShareSessions         Limit = "share_sessions"
 	SharePartitions       Limit = "share_partitions"
 	StoredSharePartitions Limit = "stored_share_partitions"
@@ -48,6 +49,8 @@ type Use struct {
 	User  string // a principal or an address
 	Topic string // a topic (orders) or a partition (orders/3)
 	Group string
+	// Prefix begins more names than any other, if each user has one entry and its creator is not stored.
+	Prefix string
 }
 
 // Sink takes the uses of a source. It must not block, because the source may hold a lock.

@@ -33,6 +33,10 @@ var limits = map[capacity.Limit]struct {
 		what: "replicas", perNode: true,
 		remedy: "delete unused topics, add brokers, or raise the open file limit (ulimit -n)",
 	},
+	capacity.GroupMembers: {
+		what:   "the members of a group",
+		remedy: "close unused members, or raise that setting",
+	},
 	capacity.ShareSessions: {
 		what: "share sessions", perNode: true,
 		remedy: "close unused share consumers, or raise group.share.max.share.sessions",

@@ -26,6 +26,7 @@ var watched = map[string][]capacity.Limit{
 	"Memory for unfinished records":      {capacity.QueueMemory},
 	"Pairs of share group and partition": {capacity.SharePartitions, capacity.StoredSharePartitions},
 	"Share sessions per broker":          {capacity.ShareSessions},
+	"Members of a share group":           {capacity.GroupMembers},
 	"Settings of all groups":             {capacity.GroupSettings},
 	"SCRAM users":                        {capacity.ScramUsers},
 	"Delegation tokens":                  {capacity.Tokens, capacity.UserTokens},
@@ -42,6 +43,10 @@ var watched = map[string][]capacity.Limit{
 	"sluice.schema.registry.user.max.bytes": {capacity.UserSchemas},
 	"sluice.user.max.bytes":                 {capacity.UserState},
 	"group.share.max.share.sessions":        {capacity.ShareSessions},
+	"group.max.size":                        {capacity.GroupMembers},
+	"group.consumer.max.size":               {capacity.GroupMembers},
+	"group.share.max.size":                  {capacity.GroupMembers},
+	"group.streams.max.size":                {capacity.GroupMembers},
 	"max.connections":                       {capacity.Connections},
 	"max.connections.per.ip":                {capacity.Connections},
 	"max.connections.per.ip.overrides":      {capacity.Connections},
@@ -59,7 +64,7 @@ var unwatched = map[string][]string{
 		"retention.acked.groups", "^Request during", "^OAuth key set", "^Topic name", "^Replicas of a partition",
 	},
 	"it follows the running clients and their backlog, and may be full on purpose": {
-		`^group\.(\w+\.)?max\.size`, "record.locks", "^Members of", "^Subscriptions and assignments", "^Queued requests",
+		"record.locks", "^Subscriptions and assignments", "^Queued requests",
 		"^Records in flight", "^Rolled segments",
 	},
 	"the broker replaces or omits entries, and rejects nothing": {

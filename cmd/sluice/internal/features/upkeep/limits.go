@@ -2,10 +2,12 @@ package upkeep
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto/capacity"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -73,6 +75,7 @@ func (s *sampler) measure(ctx context.Context) *sample {
 	s.measureState(user, found)
 	s.measureMetadata(user, found)
 	env.Store.Capacity(found.add)
+	env.Groups.Capacity(ctx, found.add)
 	env.Shares.Capacity(ctx, user, found.add)
 	env.Parts.Capacity(found.add)
 	if env.Connections != nil {
@@ -135,13 +138,39 @@ func (s *sampler) measureMetadata(user *usage.User, found *sample) {
 
 		keep := func(use capacity.Use) { next.uses = append(next.uses, use) }
 		img.Capacity(next.userBytes, schemaBytes, clock.Stamp(env.Clock), keep)
-		env.Controller.Capacity(keep)
+		env.Controller.Capacity(func(use capacity.Use) { keep(withLargestUser(use, next.uses, img)) })
 		s.metadata = next
 	}
 
 	for _, use := range s.metadata.uses {
 		found.add(use)
 	}
+}
+
+// withLargestUser gives a snapshot that is near its limit the user who is charged for the most metadata. If that explains
+// little, as without an authorizer, it names the largest topic: the other kinds of metadata have limits of their own.
+func withLargestUser(snapshot capacity.Use, uses []capacity.Use, img *meta.Image) capacity.Use {
+	if !snapshot.Near() {
+		return snapshot
+	}
+
+	users := capacity.Tally{}
+	for _, use := range uses {
+		if slices.Contains([]capacity.Limit{capacity.UserTopics, capacity.UserSchemas, capacity.UserGroupSettings}, use.Limit) {
+			users[use.User] += use.Used
+		}
+	}
+	if user, bytes := users.Largest(); bytes >= snapshot.Used/10 {
+		snapshot.User = user
+		return snapshot
+	}
+
+	topics := capacity.Tally{}
+	for t := range img.Topics() {
+		topics[t.Name] = int64(len(t.Partitions))
+	}
+	snapshot.Topic, _ = topics.Largest()
+	return snapshot
 }
 
 // Problems implements host.Part.

@@ -50,8 +50,12 @@ func (s *sample) warning(use capacity.Use) host.Problem {
 		p.Text += fmt.Sprintf("; the largest user is %.200q", use.User)
 	case use.Group != "":
 		p.Text += fmt.Sprintf("; the largest user is group %.200q", use.Group)
+	case use.Prefix != "":
+		p.Text += fmt.Sprintf("; the most common prefix of their names is %.200q", use.Prefix)
 	case use.Limit == capacity.Replicas:
 		p.Text += "; the topic with the most"
+	case use.Limit == capacity.MetadataSnapshot && use.Topic != "":
+		p.Text += "; the topic with the most partitions"
 	}
 	if use.Topic != "" {
 		p.Topics = []string{use.Topic}
