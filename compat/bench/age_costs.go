@@ -20,8 +20,6 @@ const (
 	// A sample of a request's cost has requestTurns turns. A turn has turnWrites writes, or four times as many fetches.
 	requestTurns = 20
 	turnWrites   = 50
-	// idleSample is the period of a broker's slowest frequent jobs.
-	idleSample = 5 * time.Second
 )
 
 // ageCost is a figure that the clusters are compared by.
@@ -61,7 +59,7 @@ func inTurns(turns int, measure func(*agedCluster) (float64, error)) func(agedCl
 func idleCost(all agedClusters) (rates ageFigures, err error) {
 	err = all.inParallel(func(c *agedCluster) error {
 		used, took, err := c.cpuDuring(func() error {
-			time.Sleep(idleSample)
+			time.Sleep(retentionCheck)
 			return nil
 		})
 		if err != nil {

@@ -29,6 +29,11 @@ const (
 
 	abandonedID = "abandoned-" // the prefix of transactional ids that are used once
 
+	// retentionCheck replaces the default of five minutes. A check visits every producer, and so weighs on short samples.
+	retentionCheck = 5 * time.Second
+	// awaitRetention includes a check on every broker, whose janitor runs once a second.
+	awaitRetention = retentionCheck + 2*time.Second
+
 	uploadInterval     = "sluice.remote.upload.interval.ms"
 	producerExpiration = "producer.id.expiration.ms"
 )
@@ -92,6 +97,7 @@ func (c *agedCluster) open(path, dir, with string) (err error) {
 	c.override("auto.leader.rebalance.enable=false")
 	c.override("sluice.balancer.enable=false")
 	c.override("follower.fetch.last.tiered.offset.enable=false") // a replacement copies the history
+	c.override(fmt.Sprint("log.retention.check.interval.ms=", retentionCheck.Milliseconds()))
 	if c.idExpiration > 0 {
 		c.override(fmt.Sprint("transactional.id.expiration.ms=", c.idExpiration.Milliseconds()))
 	}
@@ -348,7 +354,7 @@ func (c *agedCluster) elect(n int) error {
 func (c *agedCluster) expire() error {
 	err := c.withSetting(producerExpiration, "1", func() error {
 		return c.poll("the expiry of producers", func(ctx context.Context, admin *kadm.Client) (bool, error) {
-			time.Sleep(2 * time.Second) // two retention checks, also on the followers
+			time.Sleep(awaitRetention)
 			described, err := admin.DescribeProducers(ctx, kadm.TopicsSet{agedTopic: {0: {}}})
 			return len(described.SortedProducers()) == 0, err
 		})
@@ -363,7 +369,7 @@ func (c *agedCluster) expire() error {
 		return err
 	}
 
-	time.Sleep(2 * time.Second) // Retention must roll the segment before it has a new record.
+	time.Sleep(awaitRetention) // Retention must roll the segment before it has a new record.
 	return c.upload(1)
 }
 
