@@ -185,7 +185,7 @@ func buffers() (bytes int64) {
 			if f, more = frames.Next(); !strings.Contains(f.Function, "sluicelog") {
 				continue
 			}
-			if pkg, _, _ := strings.Cut(path.Base(f.Function), "."); slices.Contains(list("transport wal memnet admin activity"), pkg) {
+			if isBuffer(path.Base(f.Function)) {
 				sampled := 1 - math.Exp(-float64(r.InUseBytes()/r.InUseObjects())/float64(runtime.MemProfileRate))
 				bytes += int64(float64(r.InUseBytes()) / sampled)
 			}
@@ -193,6 +193,13 @@ func buffers() (bytes int64) {
 		}
 	}
 	return bytes
+}
+
+// isBuffer reports whether a function allocates buffers. They include each log's bounded caches of recent batch headers and
+// Raft entries, which any batch fills, with or without a producer.
+func isBuffer(function string) bool {
+	pkg, _, _ := strings.Cut(function, ".")
+	return slices.Contains(list("transport wal memnet admin activity headers"), pkg) || function == "store.(*ring).add"
 }
 
 // create pipelines the requests of a row, and notes their keys.
