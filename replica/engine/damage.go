@@ -166,8 +166,7 @@ func (r *replicated) maySpare(replica, term uint64) error {
 func (r *replicated) hearOf(id uint64) {
 	if r.followers.get(id).unfit {
 		r.followers.edit(id).unfit = false
-		r.rouse()
-		r.idle = 0 // the next ticks look at who is in sync
+		r.disturb() // the next ticks look at who is in sync
 	}
 }
 

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -106,6 +108,17 @@ func (r *replicated) divert(to uint64, m *transport.Message) bool {
 	}
 	m.Drop() // It would overtake, and Raft repeats it with the others.
 	return true
+}
+
+// isIdleHeartbeat reports whether a message is a heartbeat that tells a quiescent follower nothing, while its appends are
+// on the detour. It could not repair their loss either: tickDetours does that. The caller holds mu.
+func (r *replicated) isIdleHeartbeat(to uint64, m *pb.Message) bool {
+	if m.Type != pb.MsgHeartbeat || len(m.Context) > 0 || r.idle < quietAfter {
+		return false
+	}
+
+	confirmed := r.followers.get(to).confirmed
+	return confirmed > 0 && confirmed >= m.Commit && r.progressOf(to).Match < r.detouredOf(to).last
 }
 
 // mayDetour is false whenever a delay would hold up more than this partition's writes, or prolong a follower's recovery.

@@ -30,6 +30,23 @@ func (o *outbox) release() {
 	outboxes.Put(o)
 }
 
+// messageBuffer holds the received messages of a usual round. A group borrows one from its first message to the round's end.
+type messageBuffer [8]transport.Message
+
+var messageBuffers = sync.Pool{New: func() any { return new(messageBuffer) }}
+
+func (in *inbox) releaseMessages() {
+	for i := range in.msgs {
+		in.msgs[i].Release()
+	}
+	clear(in.msgs)
+
+	if n := len(messageBuffer{}); cap(in.msgs) == n {
+		messageBuffers.Put((*messageBuffer)(in.msgs[:n]))
+	}
+	in.msgs = nil
+}
+
 // wake has the engine run the group when something waits in its inbox.
 func (r *replicated) wake() {
 	r.in.Lock()
@@ -51,6 +68,9 @@ func (r *replicated) do(f func(*group.Group)) {
 // put puts a message into the inbox; the caller sees to it that the group runs.
 func (r *replicated) put(m transport.Message) {
 	r.in.Lock()
+	if r.in.msgs == nil {
+		r.in.msgs = messageBuffers.Get().(*messageBuffer)[:0]
+	}
 	r.in.msgs = append(r.in.msgs, m)
 	r.in.Unlock()
 }
@@ -77,7 +97,7 @@ func (r *replicated) take() bool {
 	}
 	r.syncCanWait.Store(false)
 	s := &r.spare
-	s.msgs, in.msgs = in.msgs, s.msgs[:0]
+	s.msgs, in.msgs = in.msgs, nil
 	s.proposals, in.proposals = in.proposals, s.proposals[:0]
 	s.calls, in.calls = in.calls, s.calls[:0]
 	s.questions, in.questions = in.questions, s.questions[:0]

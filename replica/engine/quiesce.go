@@ -20,7 +20,9 @@ const quietAfter = 10
 //
 //	active ── idle, all replicas have all, their brokers live ──► quiet
 //	   ▲                                                            │
-//	   └── proposal, message, a broker dies, comes back, restarts ──┘
+//	   └── election, change, a broker dies, comes back, restarts ───┘
+//
+// quiescence.go shows what a write does.
 type quiet struct {
 	mu     sync.Mutex
 	active map[*replicated]struct{}
@@ -77,8 +79,9 @@ func (e *Engine) isOver(id kafkaproto.PartitionID, n kafkaproto.NodeID, epoch ka
 	return known && term == epoch && node == n && !live
 }
 
-// activate gives the group ticks again.
+// activate gives the group ticks again. The caller holds the group's lock.
 func (e *Engine) activate(r *replicated) {
+	r.resting = false
 	e.quiet.mu.Lock()
 	defer e.quiet.mu.Unlock()
 	if e.quiet.active == nil {
@@ -139,8 +142,9 @@ func (e *Engine) isReplaced(id kafkaproto.PartitionID, epoch kafkaproto.LeaderEp
 	return known && term > epoch
 }
 
-// rest takes the group's ticks away.
+// rest takes the group's ticks away. The caller holds the group's lock.
 func (e *Engine) rest(r *replicated) {
+	r.resting = true
 	e.quiet.mu.Lock()
 	defer e.quiet.mu.Unlock()
 	delete(e.quiet.active, r)
@@ -255,6 +259,9 @@ func (r *replicated) mayRest() bool {
 	if r.idle < quietAfter || r.g.Blocked() != nil || r.g.HasWork() || r.g.OwesCommit() || len(r.asked) > 0 {
 		return false
 	}
+	if len(r.spare.proposals) > 0 { // this round proposes them after its tick
+		return false
+	}
 	role := r.g.Role()
 	if !role.Leading {
 		node, ok := r.nodes[role.Leader]
@@ -267,6 +274,9 @@ func (r *replicated) mayRest() bool {
 	r.g.Progress(func(id uint64, p group.Progress) {
 		if node := r.nodes[id]; !p.Replicating && id != r.self || p.Match != p.LastIndexHere ||
 			p.Commit != p.LastIndexHere || !r.e.lives(node) {
+			all = false
+		}
+		if r.awaitsConfirmation(id, p.Commit) {
 			all = false
 		}
 	})

@@ -80,7 +80,6 @@ type replicated struct {
 	target    []Replica                    // whom the partition is to be on
 	reported  bool                         // OnPlaced was told of target
 	dead      error                        // the group is out of use
-	idle      int                          // ticks since anything happened
 	ticks     int                          // since the start
 	ledSince  int                          // the tick at which this replica began to lead
 	wayAt     int                          // the tick from which on it may make way for another again
@@ -97,6 +96,7 @@ type replicated struct {
 	failover  failover
 	followers followerStates
 	spare     inbox // what a round took
+	quiescence
 
 	placeEpoch kafkaproto.LeaderEpoch // of a managed group: the term that target is for
 	asked      []question             // of Confirm, by id
@@ -253,10 +253,7 @@ func (r *replicated) round(after *after) {
 // drop lets go of what a round took, done or not.
 func (r *replicated) drop() {
 	s := &r.spare
-	for i := range s.msgs {
-		s.msgs[i].Release()
-		s.msgs[i] = transport.Message{}
-	}
+	s.releaseMessages()
 	for i, w := range s.proposals {
 		if !w.done {
 			w.err, w.done = r.dead, true
@@ -264,15 +261,15 @@ func (r *replicated) drop() {
 		s.proposals[i] = nil
 	}
 	clear(s.calls)
-	if r.idle < quietAfter {
+	if !r.resting {
 		return
 	}
-	// A group that rests keeps no room for messages: there are thousands of its kind.
+	// A group that rests keeps no room for events: there are thousands of its kind.
 	r.spare = inbox{}
 	r.in.Lock()
 	defer r.in.Unlock()
-	if in := &r.in; len(in.msgs)+len(in.proposals)+len(in.calls)+len(in.questions) == 0 {
-		in.msgs, in.proposals, in.calls, in.questions = nil, nil, nil, nil
+	if in := &r.in; len(in.proposals)+len(in.calls)+len(in.questions) == 0 {
+		in.proposals, in.calls, in.questions = nil, nil, nil
 	}
 }
 
@@ -283,13 +280,7 @@ func (r *replicated) stepAll(after *after) {
 	if s.synced > 0 {
 		r.g.Observe(store.Event{Kind: store.Synced, Ticket: s.synced})
 	}
-	news := len(s.proposals)+len(s.calls) > 0 || slices.ContainsFunc(s.msgs, isNews)
-	if (news || len(s.questions) > 0) && r.idle >= quietAfter {
-		r.rouse()
-	}
-	if news { // a question alone lets the group rest again once it is answered
-		r.idle = 0
-	}
+	r.noteEvents(s)
 	if s.tick || len(s.calls) > 0 {
 		r.stepFailover(after)
 	}
@@ -330,6 +321,7 @@ func (r *replicated) stepAll(after *after) {
 			w.at.index = r.g.Tail()
 		}
 	}
+	r.noteOutput(&out)
 	r.publish(&out, after)
 	r.syncCanWait.Store(len(s.proposals) > 0 && r.p.spread.Load() == everything && r.g.AwaitsFollowers())
 }
@@ -353,15 +345,11 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 	return a, err
 }
 
-// isNews tells whether a message says more than that its sender lives.
-func isNews(m transport.Message) bool {
-	return m.Raft.Type != pb.MsgHeartbeat && m.Raft.Type != pb.MsgHeartbeatResp
-}
-
 // publish hands on what a flush came to.
 func (r *replicated) publish(out *group.Output, after *after) {
 	for i := range out.Messages {
 		m := &out.Messages[i]
+		r.confirm(&m.Message.Raft)
 		r.send(m.To, &m.Message)
 	}
 	if r.detours != nil && r.g.Transferring() { // Writes wait until the successor has everything.
@@ -482,9 +470,7 @@ func (r *replicated) ticked(after *after) {
 	}
 	r.sendAllHeld()
 	r.tickBacklogs()
-	if r.mayRest() {
-		r.e.rest(r)
-	}
+	r.tickQuiescence()
 }
 
 // end takes the group out of use.

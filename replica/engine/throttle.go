@@ -73,6 +73,9 @@ func (r *replicated) send(to uint64, m *transport.Message) {
 	if r.detours != nil && m.Raft.Type == pb.MsgApp && r.divert(to, m) {
 		return
 	}
+	if r.detours != nil && r.isIdleHeartbeat(to, &m.Raft) {
+		return
+	}
 
 	node, ok := r.nodes[to]
 	if ok && m.Raft.Type == pb.MsgApp && r.isBacklog(to, m) {

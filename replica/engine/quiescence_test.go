@@ -1,0 +1,127 @@
+package engine
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/transport"
+)
+
+// intercept passes each message to drops from now on.
+func (f *fabric) intercept(drops func(to kafkaproto.NodeID, m *pb.Message) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.drops = func(to kafkaproto.NodeID, m *transport.Message) bool { return drops(to, &m.Raft) }
+}
+
+// writeUntilCalm writes slowly until the election is long past, and returns between two ticks of a quiescent group.
+func writeUntilCalm(t *testing.T, f *fabric, p *Partition) {
+	t.Helper()
+	f.allUp()
+	for range 5 {
+		time.Sleep(3 * time.Second)
+		mustCommit(t, p, "value")
+	}
+	time.Sleep(3*time.Second + tickEvery/2)
+	synctest.Wait()
+}
+
+// ticksSoFar returns the number of ticks of each replica.
+func ticksSoFar(f *fabric) (ticks [3]int) {
+	synctest.Wait()
+	for i := range ticks {
+		r := f.at(kafkaproto.NodeID(i + 1)).rep.Load()
+		r.mu.Lock()
+		ticks[i] = r.ticks
+		r.mu.Unlock()
+	}
+	return ticks
+}
+
+func TestWriteLeavesFollowersQuiescent(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		writeUntilCalm(t, f, p)
+		sent := map[pb.MessageType]int{}
+		f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool {
+			sent[m.Type]++
+			return false
+		})
+
+		const writes = 10
+		before := ticksSoFar(f)
+		for range writes {
+			mustCommit(t, p, "value")
+			time.Sleep(2 * time.Second)
+			if a, b := f.at(2).HighWatermark(), f.at(3).HighWatermark(); a != p.LogEnd() || b != p.LogEnd() {
+				t.Errorf("the followers' high watermarks are %d and %d, want %d", a, b, p.LogEnd())
+			}
+		}
+
+		after := ticksSoFar(f)
+		if after[0]-before[0] > 3*writes+1 || after[1] != before[1] || after[2] != before[2] {
+			t.Errorf("%d writes took the replicas from %v to %v ticks, want 3 each on the leader alone", writes, before, after)
+		}
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		for _, kind := range []pb.MessageType{pb.MsgApp, pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp} {
+			if sent[kind] != 2*writes {
+				t.Errorf("%d writes took %d of %v, want one for each follower", writes, sent[kind], kind)
+			}
+		}
+	})
+}
+
+// A follower of release 0.8 has ticks for a second after each append, and reports no commit index.
+func TestFollowerWithTicksGetsHeartbeats(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		writeUntilCalm(t, f, p)
+		var last time.Time
+		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
+			if m.From == 30 {
+				m.Commit = 0
+			}
+			if to == 3 && m.Type == pb.MsgHeartbeat {
+				last = time.Now()
+			}
+			return false
+		})
+
+		for range 3 {
+			wrote := time.Now()
+			mustCommit(t, p, "value")
+			time.Sleep(3 * time.Second)
+			synctest.Wait()
+
+			f.mu.Lock()
+			lasted := last.Sub(wrote)
+			f.mu.Unlock()
+			if active := f.brokers[0].engine.Active(); lasted < (quietAfter-3)*tickEvery || active != 0 {
+				t.Errorf("heartbeats ended %v after a write, and the leader has %d active groups", lasted, active)
+			}
+		}
+	})
+}
+
+func TestQuiescentFollowersFailOverAfterWrite(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		writeUntilCalm(t, f, p)
+		mustCommit(t, p, "last")
+		synctest.Wait()
+		end := p.LogEnd()
+
+		f.isolate(1, true)
+		f.brokers[1].engine.BrokerDown(1)
+		f.brokers[2].engine.BrokerDown(1)
+		f.brokers[1].engine.Campaign(partitionID(1), p.LeaderEpoch())
+		synctest.Wait()
+
+		if next := f.at(2); !next.Leadership().Ready || next.HighWatermark() != end {
+			t.Errorf("without a tick, broker 2 has %+v and high watermark %d, want a ready leader at %d",
+				next.Leadership(), next.HighWatermark(), end)
+		}
+	})
+}
