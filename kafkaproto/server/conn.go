@@ -50,14 +50,16 @@ type Conn struct {
 	wake chan struct{} // tells the writer to flush
 	room sync.Cond     // on mu: answers went out, or the connection is ending
 
-	in  frameReader // the reader's
-	out answerWriter
+	in       frameReader // the reader's
+	out      answerWriter
+	pipeline pipelineShare
 
 	// mu is never held during I/O or while a handler's function runs.
 	mu struct {
 		sync.Mutex
 		head, tail *Request  // requests not yet taken by a flusher, in arrival order
 		open       int       // requests served and not yet written
+		charged    int       // those of them that count by their bytes
 		wrote      time.Time // when the last answers went out
 		received   time.Time // when the last request arrived, or else the connection
 		queued     int64     // bytes of memory in finished, unwritten answers
@@ -172,6 +174,7 @@ func (c *Conn) enqueue(r *Request) bool {
 	}
 	c.mu.tail = r
 	c.mu.open++
+	c.in.deep = c.countedLocked() > c.srv.opt.MaxPipelined/2
 	c.mu.serving, c.mu.received = r, c.in.since
 	return true
 }
@@ -179,9 +182,11 @@ func (c *Conn) enqueue(r *Request) bool {
 // gate waits until the connection may have one more request: fewer are under way than allowed,
 // its finished answers are taken by the client, and it is not muted.
 func (c *Conn) gate() error {
+	c.in.pipelineWait = 0
 	for {
 		c.mu.Lock()
-		full := c.mu.open >= c.srv.opt.MaxPipelined || c.mu.queued > maxQueuedAnswers
+		tooMany := c.countedLocked() >= c.srv.opt.MaxPipelined
+		full := tooMany || c.mu.queued > maxQueuedAnswers
 		if c.mu.stop {
 			c.mu.Unlock()
 			return errStopped
@@ -190,12 +195,17 @@ func (c *Conn) gate() error {
 			c.mu.Unlock()
 			return c.waitMuted()
 		}
+
+		began := time.Now()
 		if c.in.owed == 0 {
 			c.room.Wait()
 		}
 		c.mu.Unlock()
 		c.flushOwed()
 		c.in.since = time.Now() // the peer was not asked for anything meanwhile
+		if tooMany {
+			c.in.pipelineWait += c.in.since.Sub(began)
+		}
 	}
 }
 

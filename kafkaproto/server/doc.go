@@ -32,6 +32,9 @@
 //	N9  At MaxConns or the capacity, a pinned connection (Options.Pinned) never gives way to a new one. Any other
 //	    gives way to another owner's only after 10 s without a request or a mute, or if its owner has more than
 //	    that one and no fewer than the owner that has grown. If none may, the new connection is rejected.
+//	N10 A connection has at most Options.MaxPipelined pending requests, and those that count by their bytes
+//	    (Request.CountBytes). These share one budget until their responses are written or dropped. A connection
+//	    that gets none of it still has MaxPipelined.
 //
 // Goroutines: Server owns one accept loop per listener. Each connection has a reader, started by
 // the accept loop, and a writer, started by the first answer that does not come from the reader;

@@ -61,7 +61,8 @@ type Options struct {
 	ThrottleAddress func(netip.Addr) (delay time.Duration, ok bool)
 	// InflightBytes bounds the frame buffers of all connections together; default 256 MiB.
 	InflightBytes int64
-	// MaxPipelined is how many requests of one connection may be under way; default 64.
+	// MaxPipelined is how many requests of one connection may be under way; default 64. Those that Request.CountBytes
+	// has accepted are not counted. They share as much memory as a quarter of InflightBytes, in addition to it.
 	MaxPipelined int
 	// SendBuffer is socket.send.buffer.bytes; 0 or less leaves it to the kernel.
 	SendBuffer int

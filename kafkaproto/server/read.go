@@ -58,6 +58,10 @@ type frameReader struct {
 	heard  bool // the first four bytes were looked at
 	owed   int  // requests served since the last flush
 
+	// These describe the request in Handler.Serve.
+	deep         bool // more than half of Options.MaxPipelined is taken
+	pipelineWait time.Duration
+
 	// Patience with the peer: within a frame it must gain stallBytes per StallTimeout, between
 	// frames it may be silent for IdleTimeout. Both count from since.
 	within bool

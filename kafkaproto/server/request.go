@@ -28,6 +28,7 @@ type Request struct {
 	one   [1]Chunk
 
 	reserved memory.Reservation                 // see Reserve
+	charged  int64                              // see CountBytes
 	unsent   *memory.Hold                       // covers the response
 	payer    memory.Owner                       // see ChargeTo
 	slots    atomic.Pointer[chan struct{}]      // see TakeSlot

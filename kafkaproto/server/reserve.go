@@ -53,4 +53,7 @@ func (r *Request) Await(done <-chan struct{}) bool {
 func (r *Request) releaseResponse() {
 	r.payload.release()
 	r.unsent.Release()
+	if r.charged > 0 {
+		r.Conn.srv.pipelines.release(&r.Conn.pipeline, r.charged)
+	}
 }

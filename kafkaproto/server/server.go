@@ -19,15 +19,16 @@ import (
 
 // Server listens and serves until Shutdown or Close.
 type Server struct {
-	opt      Options
-	handler  Handler
-	observer Observer
-	logger   *slog.Logger
-	strays   strays
-	pool     pool
-	budget   budget
-	kept     atomic.Int64 // bytes of frames that may outlive their handlers
-	started  time.Time
+	opt       Options
+	handler   Handler
+	observer  Observer
+	logger    *slog.Logger
+	strays    strays
+	pool      pool
+	budget    budget
+	pipelines pipelineBudget
+	kept      atomic.Int64 // bytes of frames that may outlive their handlers
+	started   time.Time
 
 	accepts   *rate.Limiter
 	listeners map[string]*listenerState // guarded by mu; entries are never removed
@@ -66,15 +67,16 @@ func New(o Options) (*Server, error) {
 	}
 	o.setDefaults()
 	s := &Server{
-		opt:      o,
-		handler:  o.Handler,
-		observer: o.Observer,
-		logger:   o.Logger,
-		strays:   strays{logger: o.Logger},
-		pool:     pool{poison: o.Poison, clock: o.Clock},
-		budget:   budget{limit: o.InflightBytes},
-		started:  time.Now(),
-		quit:     make(chan struct{}),
+		opt:       o,
+		handler:   o.Handler,
+		observer:  o.Observer,
+		logger:    o.Logger,
+		strays:    strays{logger: o.Logger},
+		pool:      pool{poison: o.Poison, clock: o.Clock},
+		budget:    budget{limit: o.InflightBytes},
+		pipelines: pipelineBudget{limit: o.InflightBytes / 4},
+		started:   time.Now(),
+		quit:      make(chan struct{}),
 	}
 	s.accepts, s.listeners = rate.NewLimiter(rate.Inf, 0), make(map[string]*listenerState)
 	names[adopted.Name] = true

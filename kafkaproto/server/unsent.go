@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 const (
 	// FreeResponse is the size up to which a response is not charged. MaxPipelined bounds their sum per connection.
+	// After Request.CountBytes, the request's own charge takes its place.
 	FreeResponse = 8 << 10
 	// recentWrite is how long a write shows that the client is reading.
 	recentWrite = time.Second
@@ -23,7 +25,7 @@ func (r *Request) ChargeTo(o memory.Owner) { r.payer = o }
 
 // chargeResponse moves the request's memory to a pool that can disconnect a client that does not read.
 func (r *Request) chargeResponse(buffered int64) {
-	if r.unsent == nil && buffered > FreeResponse {
+	if r.unsent == nil && buffered > cmp.Or(r.charged, FreeResponse) {
 		r.unsent = memory.Responses.NewHold()
 		r.unsent.SetOwner(r.payer)
 		r.unsent.Set(int(buffered))

@@ -72,6 +72,11 @@ func (c *Conn) flush() {
 		c.mu.writing = false
 		c.mu.wrote = c.out.wrote
 		c.mu.open -= len(c.out.batch)
+		for _, r := range c.out.batch {
+			if r.charged > 0 {
+				c.mu.charged--
+			}
+		}
 		clear(c.out.batch)
 		var dropped *Request
 		if !c.mu.cut {
