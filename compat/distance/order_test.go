@@ -62,6 +62,24 @@ func TestIndependentRequestsOverlap(t *testing.T) {
 	})
 }
 
+// librdkafka sends one partition in each request, so it has far more of them in flight than other clients.
+func TestManyWritesShareRoundTrips(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &meter{Site: startWithCoordinatorsOnBroker1(t), roundTrip: scriptRoundTrip}
+		c := dialBroker1(m.Site)
+		s, err := c.prepare("s", 0)
+		m.Must(err)
+
+		var writes []kmsg.Request
+		for range 1000 {
+			writes = append(writes, s.produce())
+		}
+
+		// Raft's window holds the first 64 appends, and the others share the next messages.
+		m.within(3, "1,000 writes", func() error { return c.mustSucceed(writes...) })
+	})
+}
+
 const scriptRoundTrip = 30 * time.Millisecond
 
 func startWithCoordinatorsOnBroker1(t *testing.T) *site.Site {

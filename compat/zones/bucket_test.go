@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,12 +30,14 @@ type cloud struct {
 
 func inCloud(t *testing.T, test func(c cloud)) { inCloudRacks(t, "123", test) }
 
-func inCloudRacks(t *testing.T, racks string, test func(c cloud)) {
+func inCloudRacks(t *testing.T, racks string, test func(c cloud)) { inCloudWith(t, racks, nil, test) }
+
+func inCloudWith(t *testing.T, racks string, overrides []string, test func(c cloud)) {
 	bubble.Test(t, func(t *testing.T) {
 		store, settings := bubble.NewBucket()
 		c := cloud{store: store}
 		c.setFault(nil)
-		c.zoned = startInRacks(t, racks, append(settings, rackAware)...)
+		c.zoned = startInRacks(t, racks, slices.Concat(settings, overrides, []string{rackAware})...)
 		test(c)
 	})
 }

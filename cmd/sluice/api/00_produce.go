@@ -35,6 +35,7 @@ const adminClientID = "__admin_client"
 // responds when the batch is written, or when it is committed if the partition has one voter;
 // acks=-1 responds when it is committed. ACL: Write Topic.
 func (b *Broker) produce(r *Request) {
+	r.countBytes()
 	req := r.Body.(*kmsg.ProduceRequest)
 	op := &produceOp{b: b, r: r, acks: req.Acks, resp: kmsg.NewPtrProduceResponse()}
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.ProduceRequestTopic) bool {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -126,6 +127,7 @@ func (b *Broker) Serve(sr *server.Request) {
 		r.Info().coordinated.Store(clock.Millis(b.Clock.Now()))
 	}
 	r.Info().activity.record(r)
+	r.notePipelineWait()
 	if !r.Info().order.admit(r) {
 		return
 	}
@@ -177,6 +179,7 @@ func (r *Request) decode(body []byte) error {
 		return err
 	}
 	r.tagged = memory.Tagged
+	r.cost = int32(min(memory.Cost, math.MaxInt32))
 	if memory.Cost <= unreservedCost {
 		return r.readBody(body)
 	}

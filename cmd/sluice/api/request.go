@@ -25,15 +25,17 @@ type Request struct {
 	ClientID      string
 	Body          kmsg.Request
 
-	broker   *Broker
-	row      *Row
-	hooks    *responseHooks // nil without hooks; a pointer keeps Request comparable
-	metering *metering      // nil without quotas
-	owner    *audit.Actor   // set, without a connection, for a change that a mirror makes
-	flexible bool
-	tagged   bool // the body has tagged fields, which point into the frame
-	size     int
-	recorded atomic.Pointer[sync.Map] // the resources whose rejection is already in the list of decisions
+	broker      *Broker
+	row         *Row
+	hooks       *responseHooks // nil without hooks; a pointer keeps Request comparable
+	metering    *metering      // nil without quotas
+	owner       *audit.Actor   // set, without a connection, for a change that a mirror makes
+	flexible    bool
+	tagged      bool  // the body has tagged fields, which point into the frame
+	countsBytes bool  // see countBytes
+	cost        int32 // the estimated memory of the decoded body and its response
+	size        int
+	recorded    atomic.Pointer[sync.Map] // the resources whose rejection is already in the list of decisions
 
 	footprint footprint // set once the connection's order has admitted the request
 }
@@ -50,6 +52,8 @@ type ClientInfo struct {
 	sent      sentRanges
 	order     requestOrder
 	blocked   time.Duration // how long the reader has waited in Request.block, which is not request time
+
+	pipelineWaits pipelineWaits
 
 	lastLookup chan struct{} // closed when all earlier lookups have responded; the reader alone uses it
 
@@ -125,6 +129,12 @@ func (r *Request) Respond(resp kmsg.Response) {
 		return
 	}
 	if r.dropIfOverdrawn(len(buf.B)) {
+		return
+	}
+	if r.countsBytes { // A pooled buffer can be far larger than the request's charge.
+		exact := slices.Clone(buf.B)
+		putBuffer(buf)
+		r.send(server.Payload{Chunks: []server.Chunk{{Buf: exact}}}, len(exact))
 		return
 	}
 	r.send(server.Payload{

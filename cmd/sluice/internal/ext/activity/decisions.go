@@ -28,6 +28,7 @@ const (
 	TopicMissing      Kind = "topic_missing"
 	SettingIgnored    Kind = "setting_ignored"
 	ManyProducerIDs   Kind = "many_producer_ids"
+	PipelineFull      Kind = "pipeline_full"
 )
 
 // Title returns the kind in words.
