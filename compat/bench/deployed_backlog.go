@@ -119,7 +119,7 @@ func (b *backlog) drain() (time.Duration, error) {
 		}
 	}
 	read := func(r *kgo.Record) {
-		if r.Offset >= b.end[r.Topic][r.Partition].Offset {
+		if r.Offset < b.expiredEnd[r.Topic][r.Partition].Offset || r.Offset >= b.end[r.Topic][r.Partition].Offset {
 			return
 		}
 
