@@ -2,9 +2,17 @@ package engine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/group"
+)
+
+// A reader waits for a busy group with doubling pauses, about 50 ms in all. No round trip is part of that.
+const (
+	firstLockPause = 50 * time.Microsecond
+	lastLockPause  = 30 * time.Millisecond
 )
 
 // Nearest picks the broker that a reader at off is sent to by the leader, out of those near the reader
@@ -35,7 +43,9 @@ func (p *Partition) nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (be
 		return noNode, false
 	}
 	best, most := noNode, uint64(0)
-	r.mu.Lock()
+	if !r.lockForReader() {
+		return noNode, false
+	}
 	defer r.mu.Unlock()
 	if r.dead != nil {
 		return noNode, false
@@ -59,4 +69,15 @@ func (p *Partition) nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (be
 		}
 	})
 	return best, due
+}
+
+// lockForReader takes mu, unless its holder keeps it so long that it may be waiting for the disk.
+func (r *replicated) lockForReader() bool {
+	for pause := firstLockPause; !r.mu.TryLock(); pause *= 2 {
+		if pause > lastLockPause {
+			return false
+		}
+		task.Pause(r.e.clock, pause, nil)
+	}
+	return true
 }
