@@ -91,6 +91,8 @@ type Cluster struct {
 	Streams map[uint16]member.Stream
 	// OnChange is called when a broker goes up or down, or a known leader changes. It may be nil.
 	OnChange func()
+	// Ended reports whether a peer's process is known to have ended. It may be nil.
+	Ended func(kafkaproto.NodeID) bool
 	// PeerPrincipals returns the principals by which the running nodes admit each other. It may be nil.
 	PeerPrincipals func() []string
 }

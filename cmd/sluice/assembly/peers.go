@@ -102,6 +102,7 @@ func (c *peers) newMember() error {
 	}
 	c.member = member.New(mo)
 	c.b.network.Member = c.member
+	c.b.network.Ended = c.Ended
 	return nil
 }
 

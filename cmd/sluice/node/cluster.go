@@ -40,6 +40,7 @@ type cluster struct {
 	founding    *quorum.Founding
 	inviter     *task.Group
 	membership  quorum.Membership
+	ended       endedPeers
 	member      atomic.Pointer[member.Member]
 	controller  atomic.Pointer[quorum.Controller]
 	// byPrincipal is true if this node's current settings admit peers by the principals of their certificates.
@@ -101,6 +102,7 @@ func (n *Node) clusterOptions() *assembly.Cluster {
 	return &assembly.Cluster{
 		Membership: c.membership, Transport: c.tcp, Peer: c.peer, Incarnation: c.incarnation, Bootstrap: c.founding,
 		OnChange:       n.replication.BrokersChanged,
+		Ended:          c.ended.has,
 		PeerPrincipals: func() []string { return c.peerPrincipals(n.keys, n.config) },
 		Attach: func(m *member.Member) {
 			n.engine = n.parts.Engine
@@ -167,6 +169,7 @@ func (p peers) Stream(ctx context.Context, from kafkaproto.NodeID, method uint16
 }
 
 func (p peers) PeerUp(id kafkaproto.NodeID, incarnation uint64) {
+	p.c.ended.connected(id)
 	if m := p.c.member.Load(); m != nil {
 		m.PeerUp(id, incarnation)
 	}
@@ -174,6 +177,7 @@ func (p peers) PeerUp(id kafkaproto.NodeID, incarnation uint64) {
 
 func (p peers) PeerDown(id kafkaproto.NodeID, err error) {
 	if m := p.c.member.Load(); m != nil {
+		p.c.ended.failed(id, err, m.Up(id))
 		m.PeerDown(id, err)
 	}
 }

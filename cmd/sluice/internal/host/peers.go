@@ -29,6 +29,8 @@ type Network struct {
 	Clock  clock.Clock
 	Engine *engine.Engine
 	Member *member.Member // nil on a single-node broker
+	// Ended reports whether a peer's process is known to have ended. It may be nil.
+	Ended func(kafkaproto.NodeID) bool
 	// Ask carries the calls of a Method in a simulation.
 	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 }
