@@ -50,7 +50,7 @@ func checkMetadata(s *site.Site) {
 	}{
 		{req: metadata(8), want: "[2 1]"},
 		{req: metadata(6, "t"), want: "[-1 -1]"},
-		{req: metadata(12, "t"), want: "[-1 -1]"},
+		{req: metadata(10, "t"), want: "[-1 -1]"},
 		{req: metadata(12, "new"), want: "[]"},
 	} {
 		conn := dial(s, 3)

@@ -16,6 +16,9 @@ const (
 	leastStay = time.Second
 	// uncertainResponses is the number of responses after which a client is taken to ask no other broker.
 	uncertainResponses = 5
+	// insistWithin separates a client that waits for a leader from one that monitors the cluster. It follows the clients'
+	// backoff, and not the distance.
+	insistWithin = 3 * time.Second
 )
 
 // referral is the state of one connection to a broker that may have to refer its client.
@@ -29,6 +32,7 @@ type referral struct {
 	openedIsolated bool // The client connected although the broker was isolated, so it may know no other.
 	responses      int  // with uncertain leaders
 	firstAt        time.Duration
+	lastAt         time.Duration
 }
 
 // note records what a request shows about the connection's use.
@@ -60,18 +64,42 @@ func (c *referral) exhausted(now time.Duration, allowed int) bool {
 	return !c.openedIsolated || (c.responses > allowed && now-c.firstAt >= leastStay)
 }
 
-// dismiss closes the connection instead of giving an uncertain response, if that is due. Every client then keeps what it
-// knows, and chooses a broker again.
-func (r *Request) dismiss() bool {
+// insists counts an uncertain response on a connection that stays open, and reports whether the client has now asked often
+// enough in a row to get a guess. The count then begins again.
+func (c *referral) insists(now time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.responses == 0 || now-c.lastAt > insistWithin {
+		c.responses = 0
+		c.firstAt = now
+	}
+	c.responses++
+	c.lastAt = now
+
+	if c.responses <= uncertainResponses || now-c.firstAt < leastStay {
+		return false
+	}
+	c.responses = 0
+	return true
+}
+
+// referable reports whether the client of this connection can and may be sent to another broker.
+func (r *Request) referable() bool {
 	if _, inProcess := r.Conn.NetConn().(delegatedConn); inProcess {
 		return false // Its client reaches other brokers only through this one.
 	}
+	return !r.Info().activity.referral.kept.Load() && r.broker.missesActiveBroker()
+}
 
-	c := &r.Info().activity.referral
-	if c.kept.Load() || !r.broker.missesActiveBroker() {
+// dismiss closes the connection instead of giving an uncertain response, if that is due. Every client then keeps what it
+// knows, and chooses a broker again.
+func (r *Request) dismiss() bool {
+	if !r.referable() {
 		return false
 	}
 
+	c := &r.Info().activity.referral
 	allowed := uncertainResponses
 	if r.needsGuess() {
 		allowed = 1
