@@ -19,6 +19,7 @@ func (b *Broker) joinGroup(r *Request) {
 	if !b.admitGroup(r, req.Group) {
 		return
 	}
+	b.takeOverGroup(r, req.Group)
 
 	// The group has its own copy. A frame that was kept through the rebalance could block the members that it waits for.
 	release := func() {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -153,4 +154,5 @@ func (b *Broker) presumedLeaders(id kafkaproto.PartitionID, listed []brokerAddre
 type referrals struct {
 	unfollowed leaderless // since when each follower has not been current
 	searches   coordinatorSearches
+	takeovers  sync.Map // the partitions whose leadership this broker is requesting
 }
