@@ -41,6 +41,7 @@ type call struct {
 	subject  string // qualified
 	body     []byte
 	response response
+	outdated bool // The response comes from an image that could not be refreshed.
 
 	// Each attempt sets these.
 	rules.State
@@ -63,6 +64,9 @@ func (r *Registry) Handler(actor audit.Actor) http.Handler {
 		body, err := c.serve(w)
 		if r.isolated() {
 			w.Header().Set("Connection", "close") // A load balancer then chooses a ready broker.
+		}
+		if c.outdated {
+			w.Header().Set("Sluice-Incomplete", `"no controller responded, so recent changes may be missing"`)
 		}
 		status := http.StatusOK
 		if rejected := new(rules.Error); errors.As(err, &rejected) {
