@@ -119,9 +119,6 @@ func (r *rig) measure(f fault, selected []app) map[app]outcome {
 	if r.isKafka {
 		return outcomes
 	}
-	if f.outlastsTimeout {
-		l.forget("sluice")
-	}
 
 	time.Sleep(5 * time.Second)
 	to = time.Now()

@@ -22,8 +22,6 @@ type fault struct {
 	requires   []requirement
 	needsSpare bool
 	needsDisk  bool
-	// outlastsTimeout means that sluice produce exits at its --timeout, and so cannot catch up after the fault.
-	outlastsTimeout bool
 }
 
 var faults = []fault{
@@ -35,7 +33,7 @@ var faults = []fault{
 	{name: "drain", begin: drain, requires: []requirement{continues, noSendFails}, needsSpare: true},
 	{name: "full-disk", begin: fillDisk, requires: []requirement{continues}, needsDisk: true},
 	{name: "hung-disk", begin: hangDisk, requires: []requirement{continues}, needsDisk: true},
-	{name: "freeze", begin: freeze, outlastsTimeout: true},
+	{name: "freeze", begin: freeze},
 	{name: "vanish", begin: cut([]int{faulty}, 1, 2, netns.Clients), requires: []requirement{quickIfTuned}},
 	{name: "rack", begin: cut([]int{faulty, spare}, 1, 2, netns.Clients), requires: []requirement{quickIfTuned}, needsSpare: true},
 }

@@ -42,13 +42,6 @@ func (l *ledger) add(due time.Time) (n int) {
 	return n
 }
 
-func (l *ledger) forget(a app) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	delete(l.records, a)
-}
-
 // note enters a line of a program, and reports whether it was about a record.
 func (l *ledger) note(line string, now time.Time) bool {
 	l.mu.Lock()

@@ -3,9 +3,7 @@
 package isolation
 
 import (
-	"fmt"
 	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
-	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // Java's share consumer never accepts a second leader for one epoch.
@@ -48,48 +45,17 @@ func TestProduceCommandOutlastsAWrongGuess(t *testing.T) {
 
 		const commands = 30
 		results := make(chan error, commands)
-		var inputs []*io.PipeWriter
+		var inputs []io.WriteCloser
 		for range commands {
-			stdin, input := io.Pipe()
-			inputs = append(inputs, input)
-
-			var messages strings.Builder
-			cmd := site.Command(t, "produce", "t", "-b", s.Brokers[2].Address())
-			cmd.Stdin = stdin
-			cmd.Stderr = &messages
-			s.Must(cmd.Start())
-			go func() {
-				err := cmd.Wait()
-				if err != nil {
-					err = fmt.Errorf("%w: %s", err, &messages)
-				}
-				stdin.CloseWithError(err)
-				results <- err
-			}()
-			time.Sleep(time.Millisecond) // The time seeds the client's choice.
+			inputs = append(inputs, startProduce(s, results))
 		}
-
-		send := func(pause time.Duration) {
-			for _, input := range inputs {
-				_, err := fmt.Fprintln(input, "record")
-				s.Must(err)
-			}
-			time.Sleep(pause)
-		}
-		send(6 * time.Second)
+		sendLine(s, inputs, 6*time.Second)
 
 		bubble.Cut(s.Brokers[2], s.Brokers[1]) // The presumed successor misses records, and so loses the election.
-		send(100 * time.Millisecond)
+		sendLine(s, inputs, 100*time.Millisecond)
 		bubble.Cut(s.Brokers[2], s.Brokers[0])
-		send(0)
+		sendLine(s, inputs, 0)
 
-		for _, input := range inputs {
-			s.Must(input.Close())
-		}
-		for range commands {
-			if err := <-results; err != nil {
-				t.Error(err)
-			}
-		}
+		finishProduce(s, inputs, results)
 	})
 }

@@ -52,6 +52,7 @@ type dialer struct {
 	seeds   []string
 	login   loginDetector
 	silence silence
+	members members
 	spares  *spare.Pool // nil near the cluster
 	// rejections has the reasons for which brokers have rejected records.
 	rejections records.Rejections
@@ -105,7 +106,8 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &dialer{network: hostwatch.Watch(e.surroundings.Network), seeds: e.seeds(props), silence: silence{limit: e.silenceLimit()}}
+	d := &dialer{seeds: e.seeds(props), silence: silence{limit: e.silenceLimit()}}
+	d.network = hostwatch.WatchWith(e.surroundings.Network, d.dropped)
 	if d.tls, err = props.tls(e.login.ca); err != nil {
 		return nil, err
 	}
@@ -129,7 +131,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	base := []kgo.Opt{
 		kgo.SeedBrokers(d.seeds...), d.rejections.Dialer(d.dial), kgo.ClientID(self.ID),
 		kgo.RetryTimeout(e.timeout), kgo.SoftwareNameAndVersion(self.Software, self.Version),
-		kgo.MaxVersions(ask.Versions()), kgo.WithHooks(&d.login),
+		kgo.MaxVersions(ask.Versions()), kgo.WithHooks(&d.login, &d.members),
 	}
 	if e.verbose {
 		base = append(base, kgo.WithLogger(kgo.BasicLogger(logLineWriter{e.stderr}, kgo.LogLevelInfo, nil)))
@@ -312,6 +314,10 @@ func (c *client) explain(err error) error {
 		if s == addr {
 			return failf(exitUnreachable, "lost the connection to %s: %s", addr, why(cause))
 		}
+	}
+	if c.lacksController() { // Such a broker also lists the brokers that are down.
+		return failf(exitUnreachable, "the broker at %s is unreachable (%s), and there is no active controller; "+
+			"see \"sluice cluster health\"", addr, why(cause))
 	}
 	return failf(exitUnreachable, "the broker at %s advertises %s, which is unreachable from this host (%s); "+
 		"set advertised.listeners on the broker to a reachable address",

@@ -173,6 +173,9 @@ func (e *env) produce(o produceFlags, args []string) error {
 		return err
 	}
 	defer c.Close()
+	if o.acks != "0" { // Without acknowledgements, a closed connection would lose records silently.
+		c.leaveDroppedBrokers()
+	}
 	if isTerminal(e.stdin) {
 		e.say("reading records from the terminal; press Ctrl-D to finish")
 	}

@@ -6,7 +6,8 @@
 // another broker for the new leader.
 //
 // On Linux, acknowledgements of data and of TCP keepalives count as packets, so a live broker rarely sees such a connection.
-// A frozen process, or a broker behind a proxy that accepts connections, is left to the request timeouts.
+// A frozen process, or a broker behind a proxy that accepts connections, is left to the request timeouts, unless the
+// client lets the watcher ask the other brokers (WatchWith).
 //
 // Goroutines: one for each broker with open connections. Closing the last connection ends it.
 package hostwatch

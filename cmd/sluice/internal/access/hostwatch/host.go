@@ -40,6 +40,10 @@ func (h *host) watch(ctx context.Context) {
 		if h.received.Swap(false) || h.waiting.Load() == 0 {
 			quiet = 0
 		}
+		if quiet > 0 && quiet%quietLimit == 0 && h.isDropped(ctx) {
+			quiet = 0
+			h.giveUp()
+		}
 		if quiet < quietLimit || h.heard(quietLimit) {
 			continue
 		}
@@ -49,6 +53,30 @@ func (h *host) watch(ctx context.Context) {
 			h.giveUp()
 		}
 	}
+}
+
+// isDropped asks the cluster, because the kernel of a frozen process, and a proxy, respond for a broker that does not.
+func (h *host) isDropped(ctx context.Context) bool {
+	w := h.watcher
+	if w.dropped == nil {
+		return false
+	}
+
+	addresses := make(map[string]struct{})
+	w.mu.Lock()
+	for c := range h.conns {
+		addresses[c.dialed] = struct{}{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit+w.allowance)
+	w.mu.Unlock()
+	defer cancel()
+
+	for address := range addresses {
+		if w.dropped(ctx, address) {
+			return !h.received.Load()
+		}
+	}
+	return false
 }
 
 // heard reports whether bytes have arrived since the last check, or an acknowledgement within a period.

@@ -17,6 +17,8 @@ const (
 	quietLimit = 2 * time.Second
 	// probeLimit holds a lost SYN and its retransmission.
 	probeLimit = 3 * time.Second
+	// askLimit is the time in which the other brokers must say that one is down. The allowance adds their distance.
+	askLimit = time.Second
 	// dialLimit applies once a dial has shown how long one takes. It excludes the lookup of the name.
 	dialLimit = quietLimit + probeLimit
 	// redialLimit applies for avoidFor after a broker has vanished. Until its cluster notices that, clients keep returning to it.
@@ -30,12 +32,17 @@ const (
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 127}
 
 // Watch returns a network for the clients of one cluster. Its connections fail when their broker's machine vanishes.
-func Watch(n network.Network) network.Network {
-	return &watcher{under: n, hosts: make(map[string]*host), vanished: make(map[string]time.Time)}
+func Watch(n network.Network) network.Network { return WatchWith(n, nil) }
+
+// WatchWith is Watch, and also gives up a broker that keeps a client waiting if dropped reports that its cluster has
+// declared it down. dropped gets a dialed address, and may be nil.
+func WatchWith(n network.Network, dropped func(ctx context.Context, address string) bool) network.Network {
+	return &watcher{under: n, dropped: dropped, hosts: make(map[string]*host), vanished: make(map[string]time.Time)}
 }
 
 type watcher struct {
-	under network.Network
+	under   network.Network
+	dropped func(context.Context, string) bool
 
 	mu       sync.Mutex
 	hosts    map[string]*host     // by IP address and port, which several names may share

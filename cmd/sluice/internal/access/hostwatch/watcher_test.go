@@ -199,3 +199,20 @@ func TestLiveBrokerKeepsItsConnections(t *testing.T) {
 		})
 	}
 }
+
+func TestClusterDecidesOnASilentProcess(t *testing.T) {
+	inBubble(t, "listed", func(_ *testing.T, f fixture) {
+		f.watched.dropped = func(context.Context, string) bool { return false }
+		near, far := f.dial("broker")
+		f.receive(near, far, 1, 5*time.Minute)
+	})
+
+	inBubble(t, "dropped late", func(_ *testing.T, f fixture) {
+		began := time.Now()
+		f.watched.dropped = func(_ context.Context, address string) bool {
+			return address == "broker" && time.Since(began) > 9*time.Second
+		}
+		near, _ := f.dial("broker")
+		f.timesOut(near.Read, 9*time.Second, 12*time.Second)
+	})
+}
