@@ -63,6 +63,8 @@ type dialer struct {
 		sync.Mutex
 		addr string // the last that failed; "" after a success
 		err  error
+		// missed is true once any address has failed.
+		missed bool
 		// hangsUp has the addresses that have been reported for closing connections. It is nil without reportOutages.
 		hangsUp map[string]bool
 	}
@@ -240,6 +242,7 @@ func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		d.lost(addr, err)
 	}
 	d.mu.addr, d.mu.err = addr, err
+	d.mu.missed = d.mu.missed || err != nil
 	if err == nil {
 		d.mu.addr, conn = "", &watchedConn{Conn: conn, silence: &d.silence, addr: addr, firstRead: d.noteFirstRead}
 	}
@@ -306,7 +309,11 @@ func (c *client) explain(err error) error {
 		return failf(exitUnreachable, "%w with %s: %s", errHandshake, addr, why(cause))
 	case addr == "":
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-			return failf(exitUnreachable, "request to %s timed out; increase --timeout, or check the broker log: %w", strings.Join(c.dialer.seeds, ","), err)
+			advice := "increase --timeout, or check the broker log"
+			if c.lacksController() {
+				advice = noControllerAdvice
+			}
+			return failf(exitUnreachable, "request to %s timed out; %s: %w", strings.Join(c.dialer.seeds, ","), advice, err)
 		}
 		return err
 	}
@@ -316,8 +323,7 @@ func (c *client) explain(err error) error {
 		}
 	}
 	if c.lacksController() { // Such a broker also lists the brokers that are down.
-		return failf(exitUnreachable, "the broker at %s is unreachable (%s), and there is no active controller; "+
-			"see \"sluice cluster health\"", addr, why(cause))
+		return failf(exitUnreachable, "the broker at %s is unreachable (%s); %s", addr, why(cause), noControllerAdvice)
 	}
 	return failf(exitUnreachable, "the broker at %s advertises %s, which is unreachable from this host (%s); "+
 		"set advertised.listeners on the broker to a reachable address",

@@ -53,8 +53,17 @@ func (d *dialer) dropped(ctx context.Context, address string) bool {
 	return true
 }
 
-// lacksController reports whether a bootstrap server has lost the active controller.
+const noControllerAdvice = `there is no active controller; see "sluice cluster health"`
+
+// lacksController reports whether a broker was unreachable, and a bootstrap server has lost the active controller.
 func (c *client) lacksController() bool {
+	c.dialer.mu.Lock()
+	missed := c.dialer.mu.missed
+	c.dialer.mu.Unlock()
+	if !missed {
+		return false
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), diagnoseWithin)
 	defer cancel()
 
