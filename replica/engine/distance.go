@@ -83,12 +83,17 @@ func (h *commitHistory) reset(p commitPoint) {
 
 // reaches reports whether the entries up to index are known to hold all records before off.
 func (h *commitHistory) reaches(index uint64, off kafkaproto.Offset) bool {
+	return off <= h.endAt(index)
+}
+
+// endAt returns the offset before which the entries up to index are known to hold all records, or -1.
+func (h *commitHistory) endAt(index uint64) kafkaproto.Offset {
 	for _, p := range h {
-		if p.index <= index && off <= p.end {
-			return true
+		if p.index <= index {
+			return p.end
 		}
 	}
-	return false
+	return -1
 }
 
 // dueFrom returns the index that a replica has acknowledged if it keeps up: what was committed a tick and a round trip

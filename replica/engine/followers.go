@@ -38,6 +38,9 @@ type noted struct {
 	caughtUp bool
 	session  uint64 // of its broker, for which caughtUp holds
 	shipped  int64  // bytes of a snapshot, since match last changed
+
+	has      kafkaproto.Offset // it has all records before this; -1 if that is unknown
+	onDetour bool              // further records are on the Detour to it
 }
 
 // noteShipped records how much of a snapshot has been sent to a replica.
@@ -68,6 +71,7 @@ func (r *replicated) note() {
 			n.shipped = before[i].shipped
 		}
 		n.caughtUp, n.session = r.hasCaughtUp(id, &p)
+		r.noteReach(&n, &p)
 		if p.Match < p.LastIndexHere {
 			n.behind = time.Duration(r.ticks-r.followers.get(id).caughtAt) * tickEvery
 		}

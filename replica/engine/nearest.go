@@ -2,17 +2,9 @@ package engine
 
 import (
 	"slices"
-	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/group"
-)
-
-// A reader waits for a busy group with doubling pauses, about 50 ms in all. No round trip is part of that.
-const (
-	firstLockPause = 50 * time.Microsecond
-	lastLockPause  = 30 * time.Millisecond
 )
 
 // Nearest picks the broker that a reader at off is sent to by the leader, out of those near the reader
@@ -43,8 +35,8 @@ func (p *Partition) nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (be
 		return noNode, false
 	}
 	best, most := noNode, uint64(0)
-	if !r.lockForReader() {
-		return noNode, false
+	if !r.mu.TryLock() { // Its holder may be waiting for the disk.
+		return r.seen.nearest(could, off)
 	}
 	defer r.mu.Unlock()
 	if r.dead != nil {
@@ -71,13 +63,39 @@ func (p *Partition) nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (be
 	return best, due
 }
 
-// lockForReader takes mu, unless its holder keeps it so long that it may be waiting for the disk.
-func (r *replicated) lockForReader() bool {
-	for pause := firstLockPause; !r.mu.TryLock(); pause *= 2 {
-		if pause > lastLockPause {
-			return false
+// nearest is Partition.nearest as of the leader's last tick. It may miss a replica that has caught up since.
+func (f *followers) nearest(could func(kafkaproto.NodeID) bool, off kafkaproto.Offset) (best kafkaproto.NodeID, due bool) {
+	f.Lock()
+	seen := slices.Clone(f.all)
+	f.Unlock()
+
+	best = noNode
+	var most uint64
+	for _, n := range seen {
+		better := n.match > most || (n.match == most && n.node > best)
+		if !better || !could(n.node) {
+			continue
 		}
-		task.Pause(r.e.clock, pause, nil)
+
+		due = due || n.onDetour
+		if off <= n.has {
+			best = n.node
+			most = n.match
+		}
 	}
-	return true
+	return best, due
+}
+
+// noteReach records what a reader would find on a follower. The caller holds mu and leads.
+func (r *replicated) noteReach(n *noted, p *group.Progress) {
+	n.has = r.commits.endAt(p.Match)
+	if p.Match >= p.Commit {
+		n.has = r.g.HighWatermark()
+	}
+
+	if r.detours != nil {
+		f := r.detouredOf(n.id)
+		n.has = max(n.has, f.has)
+		n.onDetour = p.Match < f.last
+	}
 }

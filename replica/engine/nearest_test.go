@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -42,5 +43,34 @@ func TestNearest(t *testing.T) {
 		want(p, 3, 2, 2, 3) // it has more
 		f.brokers[0].engine.BrokerDown(2)
 		want(p, 4, -1, 2, 3)
+	})
+}
+
+// A write to a hung disk keeps the group's lock.
+func TestNearestDoesNotWaitForTheGroup(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		f.same(1, 2, 3)
+		f.isolate(3, true)
+		mustCommit(t, p, "two have it")
+		time.Sleep(2 * tickEvery)
+		synctest.Wait()
+
+		r := p.rep.Load()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, c := range []struct {
+			near []kafkaproto.NodeID
+			off  kafkaproto.Offset
+			want kafkaproto.NodeID
+		}{
+			{near: []kafkaproto.NodeID{2, 3}, off: 1, want: 2},
+			{near: []kafkaproto.NodeID{2, 3}, off: 2, want: 2},
+			{near: []kafkaproto.NodeID{2, 3}, off: 3, want: noNode},
+			{near: []kafkaproto.NodeID{3}, off: 2, want: noNode},
+		} {
+			if got, _ := p.Nearest(c.near, c.off); got != c.want {
+				t.Errorf("near %v, offset %d: broker %d, want %d", c.near, c.off, got, c.want)
+			}
+		}
 	})
 }
