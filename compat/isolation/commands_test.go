@@ -28,14 +28,14 @@ func TestProduceCommandLeavesAFrozenBroker(t *testing.T) {
 		sendLine(s, inputs, 3*time.Second)
 		s.Brokers[2].Signal(syscall.SIGSTOP)
 		defer s.Brokers[2].Signal(syscall.SIGCONT)
-		for range 15 {
+		for range 3 { // The commands then have their default timeout, which is shorter than that of a request.
 			sendLine(s, inputs, time.Second)
 		}
 
 		finishProduce(s, inputs, results)
 		records := site.Of(t, s.Brokers[:2]...).Sluice("consume t -e")
-		if got := strings.Count(records, "record"); got != 16*commands {
-			t.Errorf("got %d records, want %d", got, 16*commands)
+		if got := strings.Count(records, "record"); got != 4*commands {
+			t.Errorf("got %d records, want %d", got, 4*commands)
 		}
 	})
 }

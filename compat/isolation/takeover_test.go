@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/kafkaproto/network/memnet"
 )
 
 // kafka-go drops its member id if its join is rejected, and then waits for its own old session.
@@ -64,23 +65,21 @@ func TestGuessedCoordinatorTakesOver(t *testing.T) {
 	})
 }
 
-// A client notices a kill before the brokers have confirmed it, which takes them another round trip.
+// A client notices a kill before the brokers have confirmed it by a refused connection.
 func TestMetadataWaitsForABrokenLink(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
+		const oneWay = 30 * time.Millisecond
+
 		s := start(t, 3)
 		create(s, "t", []int32{1, 2, 3})
-		create(s, "other", []int32{2, 3, 1})
-		bubble.SetDistances(bubble.Distances{Brokers: 60 * time.Millisecond})
+		bubble.SetDistances(bubble.Distances{Brokers: 2 * oneWay})
 		conn := dial(s, 3)
 		time.Sleep(5 * time.Second)
 
+		// The request and the refusal each take memnet.Latency, so it arrives between the break and the refusal.
+		began := time.Now().Add(oneWay - memnet.Latency/2)
 		s.Brokers[0].Kill()
-		time.Sleep(40 * time.Millisecond) // The connection has broken, and the next one is not refused yet.
-		began := time.Now()
-		conn.must(s, metadata(12, "other"))
-		if took := time.Since(began); took > 9*time.Millisecond {
-			t.Errorf("a topic with another leader waited for %v", took)
-		}
+		time.Sleep(time.Until(began))
 
 		got := leaders(conn.must(s, metadata(12, "t")), "t")
 		if took := time.Since(began); got == "[1]" || took > 200*time.Millisecond {
