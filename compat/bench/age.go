@@ -99,7 +99,7 @@ func (r *ageReport) compareExpired(generated time.Time) error {
 
 	wait := r.age.wait
 	if wait < chartsExpire {
-		wait -= time.Since(generated)
+		wait = max(wait-time.Since(generated), 0)
 	}
 	progress("waiting %v for transactional ids and the console's charts to expire", wait.Round(time.Second))
 	time.Sleep(wait)
