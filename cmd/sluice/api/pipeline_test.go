@@ -1,10 +1,89 @@
 package api
 
 import (
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/quota"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/server"
 )
+
+// pipelineBytes is the budget of all pipelines in withHeldSyncs.
+const pipelineBytes = 16 << 20
+
+// withHeldSyncs runs a test with a topic whose writes stay pending.
+func withHeldSyncs(t *testing.T, prepare func(*rig), test func(*testing.T, *rig, *Topic)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, rigOptions{
+			quiet: true, config: map[string]string{"sluice.durability": "strict"},
+			server: func(o *server.Options) { o.InflightBytes = 4 * pipelineBytes },
+		})
+		topic := r.create("t", 1)
+		prepare(r)
+
+		r.hold()
+		defer r.letGo()
+		test(t, r, topic)
+	})
+}
+
+// flood sends the smallest Produce requests until the broker reads no more, and returns how many it has accepted.
+func (c *client) flood(topic *Topic) int64 {
+	req := produceRequest(topic, -1, recordsOf(batch.BuilderOptions{}, 1), 0)
+	req.Version = 9
+	raw := kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)
+	go func() {
+		for {
+			if _, err := c.conn.Write(raw); err != nil {
+				return
+			}
+		}
+	}()
+
+	synctest.Wait()
+	return int64(topic.Partitions[0].LogEnd())
+}
+
+func TestPendingProduceRequestsFitTheirCharge(t *testing.T) {
+	liveHeap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // It empties the pools.
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+
+	withHeldSyncs(t, func(*rig) {}, func(t *testing.T, r *rig, topic *Topic) {
+		before := liveHeap()
+		pending := r.dial().flood(topic)
+		held := liveHeap() - before
+
+		const ofOneConnection = pipelineBytes * 9 / 16
+		t.Logf("%d pending requests hold %d bytes each", pending, held/pending)
+		if pending < 3000 || held > ofOneConnection {
+			t.Errorf("want at least 3,000 requests in at most %d bytes", ofOneConnection)
+		}
+	})
+}
+
+func TestClientOverItsRequestTimeKeepsTheCount(t *testing.T) {
+	overdraw := func(r *rig) {
+		wantCode(r.t, "set the quota", r.alterQuotas(quotaEntry("user", nil, quota.RequestTime, 1))[0].ErrorCode, nil)
+		account, _ := r.broker.Quotas.Account(clientOf("User:ANONYMOUS", ""))
+		account.Charge(quota.RequestTime, 10)
+	}
+
+	withHeldSyncs(t, overdraw, func(t *testing.T, r *rig, topic *Topic) {
+		if pending := r.dial().flood(topic); pending != 64 {
+			t.Errorf("%d requests are pending, want 64", pending)
+		}
+	})
+}
 
 func TestOnlyALastingFullPipelineIsReported(t *testing.T) {
 	for _, c := range []struct {
