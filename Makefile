@@ -227,7 +227,8 @@ bench-distance: $(if $(SLUICE_BIN),,build) ## three brokers of each, 1, 30 and 7
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -distances 1,30,70 -pairs 1 -warm 30s $(BENCH)
 
-bench-zones: $(if $(SLUICE_BIN),,build) $(SEAWEEDFS)/installed ## replication between three zones, directly and through the bucket, as root, in 6 minutes (BENCH="-only steady")
+bench-zones: $(if $(SLUICE_BIN),,build) $(SEAWEEDFS)/installed ## replication between three zones, directly and through the bucket, as root, in 15 minutes (BENCH="-only steady")
+	-compat/bench/zones_clients/run install
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) bin/bench -zones $(BENCH)
 

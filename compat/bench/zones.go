@@ -72,6 +72,7 @@ func (s settings) runZones(binary string, only *regexp.Regexp) (err error) {
 			}
 		}
 	}
+	err = errors.Join(err, c.runKeyed(only))
 	if len(c.rows) == 0 {
 		return errors.Join(err, fmt.Errorf("no figure was measured with -only %q", s.only))
 	}

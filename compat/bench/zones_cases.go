@@ -23,6 +23,7 @@ const (
 	sweptWithin = 150 * time.Second
 
 	crossRackMetric = "sluice_cross_rack_bytes_total"
+	pathBytesMetric = "sluice_replication_path_bytes_total"
 	fallbacksMetric = "sluice_replication_bucket_fallbacks_total"
 )
 
@@ -30,7 +31,7 @@ const (
 var (
 	lingering = stream{partitions: 12, size: 1000, perSecond: 10_000, clients: 1, options: []kgo.Opt{kgo.ProducerLinger(100 * time.Millisecond)}}
 	untuned   = stream{partitions: 12, size: 1000, perSecond: 10_000, clients: 1}
-	// singleAppends has one record in each request. That takes many connections, because a broker admits 64 requests on each.
+	// singleAppends has one record in each request. Its connections have up to 64 requests in flight each.
 	singleAppends = stream{partitions: 1, size: 5000, perSecond: 2000, clients: 40, options: []kgo.Opt{
 		kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(6000), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(64),
 	}}

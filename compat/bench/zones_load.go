@@ -24,6 +24,7 @@ type stream struct {
 	size       int // of a value
 	perSecond  int
 	clients    int
+	keyed      bool // each record has another key
 	options    []kgo.Opt
 }
 
@@ -79,9 +80,14 @@ func (w *streamWriter) write(ctx context.Context, values [][]byte) {
 		w.millis = append(w.millis, 0)
 		w.mu.Unlock()
 
+		record := kgo.SliceRecord(value)
+		if w.keyed {
+			record.Key = value[:8]
+		}
+
 		// Stopping must not fail the records in flight.
 		client := w.to[sequence%len(w.to)]
-		client.Produce(context.WithoutCancel(ctx), kgo.SliceRecord(value), func(_ *kgo.Record, err error) { w.finish(sequence, err) })
+		client.Produce(context.WithoutCancel(ctx), record, func(_ *kgo.Record, err error) { w.finish(sequence, err) })
 	}
 }
 
