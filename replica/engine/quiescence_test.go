@@ -125,3 +125,21 @@ func TestQuiescentFollowersFailOverAfterWrite(t *testing.T) {
 		}
 	})
 }
+
+// A call, such as one of retention, arrives while an append is unacknowledged.
+func TestCallDuringWriteKeepsFailoverReady(t *testing.T) {
+	onPair(t, func(t *testing.T, r *pairRig) {
+		p := r.at(1)
+		writeUntilCalm(t, r.fabric, p)
+		r.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool { return m.Type == pb.MsgAppResp })
+		appendOne(t, p, "value")
+		synctest.Wait()
+
+		r.brokers[0].engine.SetStopping([]kafkaproto.NodeID{2})
+		synctest.Wait()
+
+		if ready := p.rep.Load().failover.ready.Load(); !ready || len(r.requests) != 1 {
+			t.Errorf("before the next tick, the leader has sent %d claims, and ready is %t", len(r.requests), ready)
+		}
+	})
+}

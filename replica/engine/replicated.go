@@ -280,10 +280,10 @@ func (r *replicated) stepAll(after *after) {
 	if s.synced > 0 {
 		r.g.Observe(store.Event{Kind: store.Synced, Ticket: s.synced})
 	}
-	r.noteEvents(s)
 	if s.tick || len(s.calls) > 0 {
-		r.stepFailover(after)
+		r.stepFailover(after) // before noteEvents, which may give Raft input
 	}
+	r.noteEvents(s)
 	for i := range s.msgs {
 		r.noteResponse(&s.msgs[i].Raft)
 		r.acknowledgeBacklog(&s.msgs[i].Raft)
