@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -140,6 +143,38 @@ func TestCallDuringWriteKeepsFailoverReady(t *testing.T) {
 
 		if ready := p.rep.Load().failover.ready.Load(); !ready || len(r.requests) != 1 {
 			t.Errorf("before the next tick, the leader has sent %d claims, and ready is %t", len(r.requests), ready)
+		}
+	})
+}
+
+// failWrites lets a broker's writes to files with a suffix fail, until the returned function is called.
+func (f *fabric) failWrites(n kafkaproto.NodeID, suffix string) (end func()) {
+	disk := f.brokers[n-1].fs.(*vfs.ErrFS)
+	disk.Hook(func(op vfs.Op, name string) error {
+		if op&vfs.OpWrite != 0 && strings.HasSuffix(name, suffix) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	return func() { disk.Hook(func(vfs.Op, string) error { return nil }) }
+}
+
+func TestFollowerIsReadyAfterBlockedWrite(t *testing.T) {
+	onPair(t, func(t *testing.T, r *pairRig) {
+		p := r.at(1)
+		writeUntilCalm(t, r.fabric, p)
+
+		end := r.failWrites(2, ".log")
+		_, fate := appendOne(t, p, "value")
+		time.Sleep(2 * time.Second)
+		end()
+		if err := fateOf(fate); err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(time.Minute)
+		if !r.at(2).rep.Load().failover.ready.Load() {
+			t.Error("the follower does not expect to continue without its leader")
 		}
 	})
 }

@@ -453,6 +453,8 @@ func (r *replicated) ticked(after *after) {
 	if r.g.Blocked() != nil && r.ticks%blockedRetry == 0 {
 		if r.g.RetryBlocked(); r.g.Blocked() != nil {
 			r.reportShortage()
+		} else {
+			r.idle = 0 // stepFailover must see the group unblocked before it rests
 		}
 	}
 	if r.g.Role().Leading {
