@@ -64,7 +64,12 @@ func isWrite(m *pb.Message) bool {
 // writesNeedHeartbeats reports whether a write restarts the count of idle ticks. In a managed group it always does.
 func (r *replicated) writesNeedHeartbeats() bool {
 	role := r.g.Role()
-	return r.managed || role.Leader == 0 || (role.Leading && !r.followersRest)
+	if r.managed || role.Leader == 0 || !r.g.ConfDurable() { // only a tick repeats a failed write of the configuration
+		return true
+	}
+
+	// makeWay needs an active successor, and after a quorum check none is until the next heartbeat.
+	return role.Leading && (!r.followersRest || r.e.Full())
 }
 
 // disturb gives the group at least quietAfter ticks.

@@ -1,16 +1,20 @@
 package engine
 
 import (
+	"errors"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -177,4 +181,60 @@ func TestFollowerIsReadyAfterBlockedWrite(t *testing.T) {
 			t.Error("the follower does not expect to continue without its leader")
 		}
 	})
+}
+
+func TestQuiescentFollowerSavesConfiguration(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		writeUntilCalm(t, f, p)
+		leader, follower := p.rep.Load(), f.at(3).rep.Load()
+		durable := func() bool {
+			synctest.Wait()
+			follower.mu.Lock()
+			defer follower.mu.Unlock()
+			return follower.g.ConfDurable()
+		}
+
+		// The follower writes the entry, and learns of its commit once its disk is full.
+		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool { return to == 3 && len(m.Entries) == 0 })
+		leader.do(func(*group.Group) {
+			leader.change(pb.ConfChangeSingle{Type: pb.ConfChangeUpdateNode, NodeID: leader.self})
+		})
+		synctest.Wait()
+		end := f.failWrites(3, "")
+		f.dropWhen(nil)
+		time.Sleep(5 * time.Second)
+		if durable() {
+			t.Fatal("the configuration is durable on a full disk")
+		}
+
+		end()
+		mustCommit(t, p, "value")
+		time.Sleep(5 * time.Second)
+		if !durable() {
+			t.Error("the follower has not saved the configuration")
+		}
+	})
+}
+
+// The leader has become quiescent at each point between two of Raft's quorum checks, which mark all followers as inactive.
+func TestRejectedWriteMovesLeadershipOffFullDisk(t *testing.T) {
+	for writes := range quietAfter {
+		onThreeWithReserve(t, store.Tiering{}, func(t *testing.T, f *fabric, p *Partition) {
+			writeUntilCalm(t, f, p)
+			for range writes {
+				mustCommit(t, p, "value")
+				time.Sleep(2 * time.Second)
+			}
+
+			f.leave(testReserve/3, 1)
+			if _, err := p.Append(oneRecord("value"), AppendOptions{NowMs: testNow}); !errors.Is(err, kerr.KafkaStorageError) {
+				t.Fatalf("an append to a full disk returned %v", err)
+			}
+
+			time.Sleep(time.Second)
+			if p.Leadership().Leading {
+				t.Errorf("after %d further writes, the broker with the full disk keeps the leadership", writes)
+			}
+		})
+	}
 }
