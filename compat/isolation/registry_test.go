@@ -11,37 +11,39 @@ import (
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
+// A script or a serializer may send only one request, and release 0.8 served it.
 func TestLatestSchemaWithoutPeers(t *testing.T) {
-	for fault, first := range map[string]int{"isolated": http.StatusInternalServerError, "survivor": http.StatusOK} {
+	for _, fault := range []string{"killed", "vanished"} {
 		t.Run(fault, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				s := start(t, 3)
-				for _, subject := range []string{"s", "other"} {
-					register(s, 3, subject)
-				}
-				if fault == "isolated" {
-					bubble.Cut(s.Brokers[2], s.Brokers...)
-				} else {
-					s.Brokers[0].Kill()
-					s.Brokers[1].Kill()
+				register(s, 3, "s")
+				checkLatest(s, false)
+
+				for _, b := range s.Brokers[:2] {
+					if fault == "killed" {
+						b.Kill()
+					} else {
+						bubble.Vanish(b)
+					}
 				}
 
-				for i, want := range []int{first, http.StatusOK, http.StatusOK} {
-					checkLatest(s, i, want)
-				}
-				s.Expect(0, "string", "schema get other --schema-registry "+s.Brokers[2].RegistryURL())
+				checkLatest(s, true)
+				s.Expect(0, "string", "schema get s --schema-registry "+s.Brokers[2].RegistryURL())
 			})
 		})
 	}
 }
 
-func checkLatest(s *site.Site, attempt, want int) {
+func checkLatest(s *site.Site, outdated bool) {
+	s.T.Helper()
+
 	resp, err := process.HTTPClient(nil).Get(s.Brokers[2].RegistryURL() + "/subjects/s/versions/latest")
 	s.Must(err)
 	s.Must(resp.Body.Close())
 
 	marked := resp.Header.Get("Sluice-Incomplete") != ""
-	if resp.StatusCode != want || marked != (want == http.StatusOK) {
-		s.T.Errorf("attempt %d: status %d, want %d; marked as outdated: %t", attempt+1, resp.StatusCode, want, marked)
+	if resp.StatusCode != http.StatusOK || marked != outdated {
+		s.T.Errorf("status %d, want 200; marked as outdated: %t, want %t", resp.StatusCode, marked, outdated)
 	}
 }

@@ -11,10 +11,9 @@
 //
 //	S1  An error that depends on the state is returned only after a refresh that began after the request arrived.
 //	S2  Other reads refresh too, but use the local image if no controller responds in time. Reads by id do not wait.
+//	    A response that could not be refreshed has the header Sluice-Incomplete.
 //	S3  Every attempt authorizes again, on the image that it uses.
 //	S4  Rights follow the subject that is finally touched, and the audit event names it. No deletion follows an alias.
-//	S5  An isolated broker rejects a client's first request for a subject's latest version, unless it is known to be a
-//	    survivor. A client that asks again has found no better broker, and is served.
 //
 // The package starts no goroutine.
 package registry

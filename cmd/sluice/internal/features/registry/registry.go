@@ -51,8 +51,6 @@ type Options struct {
 	Node   kafkaproto.NodeID
 	// Isolated is host.Peers.Isolated. It may be nil.
 	Isolated func() bool
-	// Survivor reports whether all nodes that this broker misses are known to be dead. It may be nil.
-	Survivor func() bool
 	// ReadOnly is sluice.http.read.only.
 	ReadOnly bool
 	// UserLimit is sluice.schema.registry.user.max.bytes.
@@ -64,7 +62,6 @@ type Registry struct {
 	o         Options
 	writing   sync.Map        // see takeTurn
 	responses [6]atomic.Int64 // by the first digit of the status
-	referred  referred
 }
 
 // New returns a registry.
@@ -87,9 +84,6 @@ func (r *Registry) run(ctx context.Context, c *call) (any, error) {
 		short, cancel := context.WithTimeout(ctx, freshWithin)
 		fresh = r.o.Catalog.AwaitRefresh(short) == nil
 		cancel()
-		if fresh {
-			r.referred.forget()
-		}
 	}
 	if !fresh && r.isolated() {
 		var cancel context.CancelFunc
@@ -107,9 +101,6 @@ func (r *Registry) run(ctx context.Context, c *call) (any, error) {
 		case errors.As(err, &rejected) && fresh && uncertain != nil && rejected.Code.Status() == 404:
 			return uncertain.body, nil // the deletion was applied
 		case err == nil && !fresh && c.route.kind == reads:
-			if r.refers(c) {
-				return nil, errOutdated
-			}
 			c.outdated = true
 			return out.body, nil
 		case errors.As(err, &rejected) && fresh, err == nil:

@@ -36,11 +36,9 @@ func (s *servers) open(urls []string, opts ...sr.ClientOpt) error {
 }
 
 // try sends a request to each server in turn, while they are unreachable or report a timeout. After such a report it
-// repeats only a read, because a change may have been applied. A server that has only referred the read to the others
-// is asked once more if they all fail.
+// repeats only a read, because a change may have been applied.
 func (s *servers) try(ctx context.Context, method string, send func(*sr.Client) error) error {
 	var timedOut, unreachable error
-	referring := int64(-1)
 	count := int64(len(s.clients))
 	at := s.first.Load()
 
@@ -50,8 +48,6 @@ func (s *servers) try(ctx context.Context, method string, send func(*sr.Client) 
 		switch {
 		case responded && response.ErrorCode == sr.ErrOperationTimeout.Code:
 			timedOut = err
-		case responded && response.ErrorCode == sr.ErrUnknownLeader.Code && method == http.MethodGet:
-			referring = at
 		case errors.As(err, new(*url.Error)):
 			unreachable = err
 		default:
@@ -65,11 +61,6 @@ func (s *servers) try(ctx context.Context, method string, send func(*sr.Client) 
 		if ctx.Err() != nil || (responded && method != http.MethodGet) {
 			break
 		}
-	}
-
-	if referring >= 0 {
-		s.first.Store(referring)
-		return send(s.clients[referring])
 	}
 	return cmp.Or(timedOut, unreachable)
 }

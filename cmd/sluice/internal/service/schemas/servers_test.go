@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,11 +24,6 @@ func (h *namedHosts) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, errors.New("connection refused")
 	case "isolated":
 		return respond(http.StatusInternalServerError, `{"error_code":50002,"message":"no controller"}`)
-	case "referring":
-		if slices.Index(h.asked, "referring") == len(h.asked)-1 {
-			return respond(http.StatusInternalServerError, `{"error_code":50004,"message":"ask another broker"}`)
-		}
-		fallthrough
 	default:
 		return respond(http.StatusNotFound, `{"error_code":40401,"message":"no such subject"}`)
 	}
@@ -44,8 +38,6 @@ func TestRequestsLeaveAFailingServer(t *testing.T) {
 		{method: "GET", hosts: "healthy isolated", first: service.NotFound, asked: "healthy healthy"},
 		{method: "GET", hosts: "isolated down healthy", first: service.NotFound, asked: "isolated down healthy healthy"},
 		{method: "GET", hosts: "isolated down", first: service.Unavailable, asked: "isolated down isolated down"},
-		{method: "GET", hosts: "referring healthy", first: service.NotFound, asked: "referring healthy healthy"},
-		{method: "GET", hosts: "referring down", first: service.NotFound, asked: "referring down referring referring"},
 		{method: "POST", hosts: "down healthy", first: service.NotFound, asked: "down healthy healthy"},
 		{method: "POST", hosts: "isolated healthy", first: service.Unavailable, asked: "isolated healthy"},
 	} {
