@@ -210,3 +210,26 @@ func TestPipelineBudgetIsShared(t *testing.T) {
 		}
 	})
 }
+
+func TestDeepPipelineIsWrittenInBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const requests = 4 * maxBatch
+		p := newPipelineRig(t)
+		p.pipelines.limit = 2 * requests * testCharge
+		c := pipe(t, p.Server)
+		p.offer(c, requests, "p")
+		p.wantPending(requests)
+
+		first := <-p.pending
+		p.respondToPending([]byte("ok"))
+		first.ReplyBuf([]byte("ok"), nil)
+		for range requests {
+			c.want("ok")
+		}
+
+		p.wantCharged(0)
+		if kept := cap(first.Conn.out.batch); kept >= 2*maxBatch {
+			t.Errorf("the connection keeps space for %d responses", kept)
+		}
+	})
+}

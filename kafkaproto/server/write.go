@@ -19,6 +19,8 @@ const (
 	writePiece = 256 << 10
 	// maxPieces bounds the slices of one writev; the kernel takes 1024.
 	maxPieces = 256
+	// maxBatch bounds the responses that a flusher takes at once, because the connection keeps that much space.
+	maxBatch = maxPieces
 	// sendfileMin is the range from which sendfile beats a copy through a buffer.
 	sendfileMin = 64 << 10
 	// slabSize is the unit in which answers are joined for connections without writev.
@@ -109,7 +111,7 @@ func (c *Conn) takeLocked() bool {
 			c.mu.tail = nil
 		}
 		c.out.batch = append(c.out.batch, r)
-		if r.state == stateFailed {
+		if r.state == stateFailed || len(c.out.batch) == maxBatch {
 			break
 		}
 	}
