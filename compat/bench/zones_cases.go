@@ -22,6 +22,9 @@ const (
 	// sweptWithin covers two of the controller's listings, which find the objects that a fault or a restart has left.
 	sweptWithin = 150 * time.Second
 
+	// partitionOverhead allows for a partition's acknowledgements and heartbeats, in bytes per second.
+	partitionOverhead = 2000
+
 	crossRackMetric = "sluice_cross_rack_bytes_total"
 	pathBytesMetric = "sluice_replication_path_bytes_total"
 	fallbacksMetric = "sluice_replication_bucket_fallbacks_total"
@@ -36,6 +39,9 @@ var (
 		kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(6000), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(64),
 	}}
 )
+
+// wide carries 1.8 MB/s, about two records a second in each partition.
+var wide = stream{partitions: 1000, size: 1000, perSecond: 1800, clients: 1, keyed: true, options: lingering.options}
 
 // nearlyIdle shows how much of the brokers' CPU the bystander and the checks take.
 var nearlyIdle = stream{partitions: 12, size: 1000, perSecond: 1, clients: 1}
@@ -59,6 +65,7 @@ var (
 		{"only the other topic", []string{directPath}, nearlyIdle, func(r *zoneRun) error { return r.steady(5 * time.Second) }},
 		{"steady, linger 100 ms", bothPaths, lingering, func(r *zoneRun) error { return r.steady(12 * time.Second) }},
 		{"steady, linger 10 ms", bothPaths, untuned, func(r *zoneRun) error { return r.steady(6 * time.Second) }},
+		{"steady, 1,000 partitions", bothPaths, wide, func(r *zoneRun) error { return r.steady(12 * time.Second) }},
 		{"one partition, 2,000 appends/s, consumer beside a follower", bothPaths, singleAppends, (*zoneRun).consumeBesideFollower},
 		{"consumer beside a follower", []string{bucketPath}, lingering, (*zoneRun).consumeBesideFollower},
 		{"consumer in a zone without a broker", []string{directPath}, lingering, func(r *zoneRun) error { return r.consumeIn(r.zones[3]) }},
@@ -76,6 +83,7 @@ type zoneRun struct {
 	*zonedCluster
 	name, path, topic string
 	writer            *streamWriter
+	overhead          float64 // bytes per second that the partitions may send besides records
 }
 
 func (r *zoneRun) report(what, format string, values ...any) {
@@ -86,7 +94,7 @@ func (c *zonedCluster) run(zc zoneCase, path string) error {
 	config := map[string]string{"sluice.replication.path": path}
 	return c.withTopic(bystander.partitions, nil, func(other string) error {
 		return c.withTopic(zc.stream.partitions, config, func(topic string) error {
-			r := &zoneRun{zonedCluster: c, name: zc.name, path: path, topic: topic}
+			r := &zoneRun{zonedCluster: c, name: zc.name, path: path, topic: topic, overhead: partitionOverhead * float64(zc.stream.partitions)}
 			return r.measure(zc, other)
 		})
 	})
@@ -147,8 +155,8 @@ func (r *zoneRun) verify(other *streamWriter) error {
 	return nil
 }
 
-// awaitSaving waits for a second in which the brokers send each other a twentieth of what direct replication would.
-// On the direct path it only waits for a second.
+// awaitSaving waits for a second in which the brokers send each other a twentieth of what direct replication would,
+// besides the overhead. On the direct path it only waits for a second.
 func (r *zoneRun) awaitSaving() error {
 	for began := time.Now(); time.Since(began) < savingWithin; {
 		before, err := bytesBetweenZones()
@@ -165,7 +173,7 @@ func (r *zoneRun) awaitSaving() error {
 		acked, _ := r.writer.progress()
 
 		direct := 2 * (acked - ackedBefore)
-		if r.path == directPath || after["brokers"]-before["brokers"] < direct/20 {
+		if r.path == directPath || after["brokers"]-before["brokers"] < direct/20+r.overhead {
 			return nil
 		}
 	}
