@@ -65,7 +65,7 @@ var unwatched = map[string][]string{
 	},
 	"it follows the running clients and their backlog, and may be full on purpose": {
 		"record.locks", "^Subscriptions and assignments", "^Queued requests",
-		"^Records in flight", "^Rolled segments",
+		"^Records in flight", "^Rolled segments", "^Pending requests",
 	},
 	"the broker replaces or omits entries, and rejects nothing": {
 		"audit.log.max", "pending.members", "http.max.connections", "max.open.files", "wal.max.bytes", "index.size.max",
