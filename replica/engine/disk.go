@@ -18,6 +18,7 @@ import (
 // a non-data entry. The ticker acts for a blocked leader without taking that lock:
 //
 //	the disk is known to be slow ──► it sends the leader's heartbeats, for as long as such a write may take
+//	one write hangs              ──► it wakes the followers, so that they elect another leader
 //	another leader is elected    ──► it publishes the loss of leadership, and calls OnStranded once the disk is stalled
 
 const (
@@ -108,16 +109,29 @@ func (l *groupLock) Unlock() {
 	}
 }
 
-// heartbeatWhileBlocked keeps the followers of a leader on a slow disk from starting an election, which the next leader
-// on such a disk would not survive either. A write that hangs on a fast disk is not covered.
-func (r *replicated) heartbeatWhileBlocked(missed int) {
-	lead, limit := r.lead.Load(), syncsPerWrite*time.Duration(r.e.disk.syncTime.Load())
-	if !lead.Leading || missed%blockedTicks != 0 || time.Duration(missed)*tickEvery > limit || r.e.disk.stalled.Load() {
+// sendWhileBlocked keeps the followers of a leader on a slow disk from starting an election, which the next leader
+// on such a disk would not survive either. If a write hangs although the disk probe succeeds, it gives quiescent followers
+// the ticks for an election, because the leader table still shows this leader as live.
+func (r *replicated) sendWhileBlocked(missed int) {
+	lead := r.lead.Load()
+	if !lead.Leading || missed%blockedTicks != 0 || r.e.disk.stalled.Load() {
 		return
 	}
-	for _, m := range *r.peers.Load() {
-		r.e.transport.Send(m.Node, transport.Message{Group: r.p.id,
-			Raft: pb.Message{Type: pb.MsgHeartbeat, From: r.self, To: m.ID, Term: uint64(lead.Epoch)}})
+
+	m := pb.Message{From: r.self, Term: uint64(lead.Epoch)}
+	switch {
+	case time.Duration(missed)*tickEvery <= syncsPerWrite*time.Duration(r.e.disk.syncTime.Load()):
+		m.Type = pb.MsgHeartbeat
+	case r.e.store.Stalled() != "": // Raft ignores a rejection on a follower, but it ends quiescence.
+		m.Type = pb.MsgAppResp
+		m.Reject = true
+	default: // An overloaded CPU also makes groups miss ticks.
+		return
+	}
+
+	for _, peer := range *r.peers.Load() {
+		m.To = peer.ID
+		r.e.transport.Send(peer.Node, transport.Message{Group: r.p.id, Raft: m})
 	}
 }
 

@@ -86,7 +86,7 @@ func (e *Engine) Tick() {
 	for _, r := range active {
 		if missed := r.tick(); missed >= blockedTicks {
 			blocked = true
-			r.heartbeatWhileBlocked(missed)
+			r.sendWhileBlocked(missed)
 		}
 	}
 	if blocked {

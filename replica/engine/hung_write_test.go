@@ -1,0 +1,55 @@
+package engine
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// TestHungWriteEndsQuiescence blocks one write of a leader whose broker stays alive, and whose followers have no ticks.
+func TestHungWriteEndsQuiescence(t *testing.T) {
+	for _, c := range []struct {
+		name              string
+		syncTime, blocked time.Duration
+		replaced          bool
+	}{
+		{name: "a short wait", syncTime: time.Millisecond, blocked: 4 * time.Second, replaced: false},
+		{name: "a slow disk", syncTime: 5 * time.Second, blocked: 14 * time.Second, replaced: false},
+		{name: "a hung write", syncTime: time.Millisecond, blocked: 14 * time.Second, replaced: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+				writeUntilCalm(t, f, p)
+				epoch := p.LeaderEpoch()
+				f.brokers[0].engine.DiskSynced(c.syncTime)
+
+				release := make(chan struct{})
+				f.brokers[0].fs.(*vfs.ErrFS).Hook(func(op vfs.Op, _ string) error {
+					if op&(vfs.OpSync|vfs.OpSyncFS) != 0 {
+						<-release
+					}
+					return nil
+				})
+
+				if _, err := p.Append(oneRecord("blocked"), AppendOptions{NowMs: testNow}); err != nil {
+					t.Error(err)
+				}
+
+				// A write that waits for that sync would also hold the log's mutex, which stops virtual time.
+				r := p.rep.Load()
+				r.mu.Lock()
+				time.Sleep(c.blocked)
+				if replaced := f.at(2).LeaderEpoch() > epoch; replaced != c.replaced {
+					t.Errorf("replaced is %t after %s, want %t", replaced, c.blocked, c.replaced)
+				}
+
+				close(release)
+				r.mu.Unlock()
+				time.Sleep(10 * time.Second)
+				mustCommit(t, f.leader(), "later")
+				f.same(1, 2, 3)
+			})
+		})
+	}
+}
