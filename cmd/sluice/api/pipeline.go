@@ -20,6 +20,11 @@ func (r *Request) countBytes() {
 		return
 	}
 
+	// Batches that wait for an election share one pool of memory, which a deep pipeline would take from other clients.
+	if r.Info().awaitingLeader.Load() > 0 {
+		return
+	}
+
 	r.countsBytes = r.CountBytes(pendingProduceBytes + int64(r.cost) + int64(len(r.ClientID)))
 }
 

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"encoding/binary"
+	"io"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -83,6 +85,47 @@ func TestClientOverItsRequestTimeKeepsTheCount(t *testing.T) {
 			t.Errorf("%d requests are pending, want 64", pending)
 		}
 	})
+}
+
+func TestPipelineKeepsTheCountDuringAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, rigOptions{quiet: true, server: func(o *server.Options) { o.InflightBytes = 4 * pipelineBytes }})
+		r.withOthers()
+		topic, id, others := r.replicated("t")
+		c := r.dial()
+		c.flood(topic)
+
+		r.broker.lines.mu.Lock()
+		waiting := len(r.broker.lines.of[id].all)
+		r.broker.lines.mu.Unlock()
+		if waiting != 64 {
+			t.Errorf("%d batches wait for the election, want 64", waiting)
+		}
+
+		others.willing.Store(true)
+		r.broker.Engine.Campaign(id, 0)
+		time.Sleep(electionPatience)
+		synctest.Wait()
+
+		// The client reads only the first responses, so the later requests stay pending.
+		for range 64 {
+			c.skipResponse()
+		}
+		synctest.Wait()
+		if written := topic.Partitions[0].LogEnd(); written < 1000 {
+			t.Errorf("the pipeline has taken %d batches after the election, want at least 1,000", written)
+		}
+	})
+}
+
+func (c *client) skipResponse() {
+	var size int32
+	if err := binary.Read(c.conn, binary.BigEndian, &size); err != nil {
+		c.t.Fatal(err)
+	}
+	if _, err := io.CopyN(io.Discard, c.conn, int64(size)); err != nil {
+		c.t.Fatal(err)
+	}
 }
 
 func TestOnlyALastingFullPipelineIsReported(t *testing.T) {

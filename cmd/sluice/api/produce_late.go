@@ -97,6 +97,8 @@ func (op *produceOp) await(rp *kmsg.ProduceResponseTopicPartition, t *Topic, rec
 	op.pending.Add(1)
 	rp.ErrorCode = kerr.RequestTimedOut.Code // until it is known: a disk that hangs may hold up the whole line
 	b, id, kept := op.b, t.PartitionID(rp.Partition), !inTxn && op.r.Keep()
+	awaiting := &op.r.Info().awaitingLeader
+	awaiting.Add(1)
 	b.stand(id, late{until: b.Clock.Now().Add(b.atDistance(electionPatience)), try: func(last bool) bool {
 		w := written{logStart: -1, err: kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker does not lead %s-%d", t.Name, rp.Partition)}
 		if kept {
@@ -112,6 +114,7 @@ func (op *produceOp) await(rp *kmsg.ProduceResponseTopicPartition, t *Topic, rec
 		if kept {
 			op.r.Release()
 		}
+		awaiting.Add(-1)
 		op.done()
 		return true
 	}})

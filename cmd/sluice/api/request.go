@@ -53,7 +53,8 @@ type ClientInfo struct {
 	order     requestOrder
 	blocked   time.Duration // how long the reader has waited in Request.block, which is not request time
 
-	pipelineWaits pipelineWaits
+	pipelineWaits  pipelineWaits
+	awaitingLeader atomic.Int32 // its batches that wait for an election
 
 	lastLookup chan struct{} // closed when all earlier lookups have responded; the reader alone uses it
 
