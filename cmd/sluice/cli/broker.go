@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/timerslack"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
@@ -90,6 +91,10 @@ func (e *env) serve(b broker) error {
 	}
 	reload := e.surroundings.Hangups
 	if reload == nil {
+		if err := timerslack.Raise(); err != nil {
+			b.log.Debug("failed to raise the timer slack; a light load takes more CPU", "error", err)
+		}
+
 		// Whoever read our output may leave: that must not stop a broker.
 		signal.Ignore(syscall.SIGPIPE)
 		defer signal.Reset(syscall.SIGPIPE)

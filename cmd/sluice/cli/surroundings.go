@@ -18,7 +18,7 @@ type Surroundings struct {
 	node.Machine
 	// WrapFS wraps the file system of a broker's data directory.
 	WrapFS func(vfs.FS) vfs.FS
-	// Hangups replaces SIGHUP. If it is set, a broker leaves the signals of the process alone.
+	// Hangups replaces SIGHUP. If it is set, a broker leaves the signals and the timer slack of the process alone.
 	Hangups <-chan os.Signal
 }
 

@@ -1,0 +1,71 @@
+//go:build !cgo
+
+package timerslack
+
+import (
+	"errors"
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func prepare(t *testing.T, processors int, slack time.Duration) {
+	t.Helper()
+	before := runtime.GOMAXPROCS(processors)
+	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
+
+	if err := set(slack); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRaise(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		processors   int
+		before, want time.Duration
+	}{
+		{name: "the kernel's default", processors: 2, before: 50 * time.Microsecond, want: 500 * time.Microsecond},
+		{name: "one processor", processors: 1, before: 50 * time.Microsecond, want: 50 * time.Microsecond},
+		{name: "an operator's lower slack", processors: 2, before: 49 * time.Microsecond, want: 49 * time.Microsecond},
+		{name: "an operator's higher slack", processors: 2, before: 2 * time.Millisecond, want: 2 * time.Millisecond},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			prepare(t, c.processors, c.before)
+			if err := Raise(); err != nil {
+				t.Fatal(err)
+			}
+
+			// The runtime ends the process if the threads return different values.
+			got, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_GET_TIMERSLACK, 0, 0)
+			if errno != 0 {
+				t.Fatal(errno)
+			}
+			if time.Duration(got) != c.want {
+				t.Errorf("the timer slack is %s, want %s", time.Duration(got), c.want)
+			}
+		})
+	}
+}
+
+func TestRaiseFailsIfSignalsCannotQueue(t *testing.T) {
+	prepare(t, 2, kernelDefault)
+
+	var before unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_SIGPENDING, &before); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &unix.Rlimit{Cur: 0, Max: before.Max}); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := Raise(); !errors.Is(err, unix.EAGAIN) {
+		t.Errorf("Raise returned %v, want EAGAIN", err)
+	}
+	if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &before); err != nil {
+		t.Fatal(err)
+	}
+}
