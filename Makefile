@@ -211,7 +211,7 @@ bench-manual: build $(SEAWEEDFS)/installed ## every figure of the README and the
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	@GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) BENCH="$(BENCH)" compat/bench/manual.sh $(PARTS)
 
-bench-deployed: $(if $(SLUICE_BIN),,build) ## three secured brokers of each under three clients, and the chart bin/deployed.svg, in about 20 minutes (BENCH="-only Java")
+bench-deployed: $(if $(SLUICE_BIN),,build) ## three secured brokers of each under three clients, and the chart bin/deployed.svg, in about 30 minutes (BENCH="-only Java")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	@SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) BENCH="$(BENCH)" compat/bench/manual.sh deployed
 

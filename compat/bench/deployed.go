@@ -211,5 +211,5 @@ func (s settings) publish(report *deployedReport) error {
 	}
 
 	progress("drawing %s", file)
-	return os.WriteFile(file, []byte(drawChart(curves, report.Cores)), 0o644)
+	return os.WriteFile(file, []byte(drawChart(curves, report.Cores, report.WarmUp)), 0o644)
 }

@@ -16,8 +16,8 @@ import (
 
 // The records that a topic gets for each second of the measurement.
 const (
-	expiredPerSecond = 20_000
-	backlogPerSecond = 60_000
+	expiredPerSecond = 10_000
+	backlogPerSecond = 30_000
 )
 
 // backlog is a topic with expired records, followed by those that a late group has yet to read.

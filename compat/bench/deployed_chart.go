@@ -50,7 +50,7 @@ func durationLabel(milliseconds float64) string {
 
 // The chart's size and the edges of its plot, in pixels.
 const (
-	chartWidth, chartHeight = 860, 470
+	chartWidth, chartHeight = 860, 492
 	plotLeft, plotRight     = 84, 830
 	plotTop, plotBottom     = 104, 380
 )
@@ -73,8 +73,8 @@ type chart struct {
 	x, y logScale
 }
 
-// drawChart plots latency against rate. It needs at least one point.
-func drawChart(curves []latencyCurve, cores int) string {
+// drawChart plots latency against rate. It needs at least one point. warmUp is nil in a run without Kafka.
+func drawChart(curves []latencyCurve, cores int, warmUp *warmUpResult) string {
 	var rates, latencies []float64
 	for _, curve := range curves {
 		for _, p := range curve.points {
@@ -91,7 +91,7 @@ func drawChart(curves []latencyCurve, cores int) string {
 		x: logScale{low: rates[0], high: rates[len(rates)-1], start: plotLeft + inset, end: plotRight - inset},
 		y: logScale{low: levels[0], high: levels[len(levels)-1], start: plotBottom, end: plotTop},
 	}
-	c.frame(cores)
+	c.frame(cores, warmUp)
 	c.axes(rates, levels)
 	c.legend(curves)
 	for i, curve := range curves {
@@ -104,7 +104,7 @@ func drawChart(curves []latencyCurve, cores int) string {
 	return c.String()
 }
 
-func (c *chart) frame(cores int) {
+func (c *chart) frame(cores int, warmUp *warmUpResult) {
 	const title = "End-to-end latency on three brokers (lower is better)"
 	fmt.Fprintf(c, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" width="%[1]d" height="%[2]d"`, chartWidth, chartHeight)
 	fmt.Fprintf(c, ` font-family="sans-serif" font-size="14" fill="%s">`+"\n", chartMuted)
@@ -113,8 +113,18 @@ func (c *chart) frame(cores int) {
 
 	fmt.Fprintf(c, `<text x="24" y="32" font-size="18" font-weight="bold" fill="%s">%s</text>`+"\n", chartInk, title)
 	c.label(24, 54, "start", "Three replicas, TLS, SCRAM and ACLs. Keyed 1 KiB records on 96 partitions, read by a consumer group.")
-	c.label(24, chartHeight-16, "start", fmt.Sprintf(
+	c.label(24, chartHeight-38, "start", fmt.Sprintf(
 		"All brokers and clients share %d cores, so latency under load mostly shows which system needs less CPU.", cores))
+	if warmUp == nil {
+		return
+	}
+
+	outcome := "and was still compiling"
+	if warmUp.Idle {
+		outcome = "until its compilers were idle"
+	}
+	c.label(24, chartHeight-16, "start", fmt.Sprintf(
+		"Only Sluice syncs each write. Kafka warmed up for %.0f minutes, %s.", warmUp.Seconds/60, outcome))
 }
 
 func (c *chart) axes(rates, levels []float64) {

@@ -70,7 +70,9 @@ func (r deployedRow) measure(sys *system, profiles string) (deployedResult, erro
 				return err
 			}
 			during = func() (err error) {
+				end := time.Now().Add(o.Spell)
 				result.DrainedMBps, err = b.drainWhileDeleting()
+				time.Sleep(time.Until(end)) // A faster system is measured for as long as a slower one.
 				return err
 			}
 		}

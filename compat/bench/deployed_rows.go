@@ -72,6 +72,7 @@ func deployedRows() []deployedRow {
 	draining := usualRow(franzGo, 2000)
 	draining.name = "backlog and retention, 2,000/s"
 	draining.backlog = true
+	draining.load.Spell = 24 * time.Second // Both systems must drain the backlog while the producers write.
 
 	return append(rows, wide, draining, sameBatchesRow(fewPartitionsRow, 96, 960), sameBatchesRow(manyPartitionsRow, 1000, 630))
 }

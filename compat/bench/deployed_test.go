@@ -136,6 +136,18 @@ func TestRecordThatWasNeverSentIsAnError(t *testing.T) {
 	}
 }
 
+func TestChartNamesAnUnfinishedWarmUp(t *testing.T) {
+	curves := []latencyCurve{{system: "Kafka", points: []latencyPoint{{rate: 200, p50: 9, p99: 50}}}}
+	for idle, want := range map[bool]string{
+		false: "for 10 minutes, and was still compiling",
+		true:  "for 10 minutes, until its compilers were idle",
+	} {
+		if svg := drawChart(curves, 2, &warmUpResult{Seconds: 600, Idle: idle}); !strings.Contains(svg, want) {
+			t.Errorf("the chart lacks %q:\n%s", want, svg)
+		}
+	}
+}
+
 func TestChartScale(t *testing.T) {
 	for _, c := range []struct {
 		low, high float64
