@@ -26,6 +26,8 @@ const (
 	blockedTicks = 3
 	// syncsPerWrite is the number of syncs that a write may wait for, including one that is already running.
 	syncsPerWrite = 3
+	// hungAfter allows a write the slowest syncs of a working disk. The probe does not time a write-ahead log's own volume.
+	hungAfter = syncsPerWrite * 5 * time.Second
 )
 
 // diskHealth is what the broker's disk probe has reported.
@@ -118,11 +120,12 @@ func (r *replicated) sendWhileBlocked(missed int) {
 		return
 	}
 
+	blocked := time.Duration(missed) * tickEvery
 	m := pb.Message{From: r.self, Term: uint64(lead.Epoch)}
 	switch {
-	case time.Duration(missed)*tickEvery <= syncsPerWrite*time.Duration(r.e.disk.syncTime.Load()):
+	case blocked <= syncsPerWrite*time.Duration(r.e.disk.syncTime.Load()):
 		m.Type = pb.MsgHeartbeat
-	case r.e.store.Stalled() != "": // Raft ignores a rejection on a follower, but it ends quiescence.
+	case blocked > hungAfter && r.e.store.Stalled() != "": // Raft ignores a rejection on a follower, but it ends quiescence.
 		m.Type = pb.MsgAppResp
 		m.Reject = true
 	default: // An overloaded CPU also makes groups miss ticks.

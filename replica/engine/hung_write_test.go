@@ -14,15 +14,16 @@ func TestHungWriteEndsQuiescence(t *testing.T) {
 		syncTime, blocked time.Duration
 		replaced          bool
 	}{
-		{name: "a short wait", syncTime: time.Millisecond, blocked: 4 * time.Second, replaced: false},
+		{name: "a slow write-ahead log", syncTime: time.Millisecond, blocked: 14 * time.Second, replaced: false},
 		{name: "a slow disk", syncTime: 5 * time.Second, blocked: 14 * time.Second, replaced: false},
-		{name: "a hung write", syncTime: time.Millisecond, blocked: 14 * time.Second, replaced: true},
+		{name: "a hung write", syncTime: time.Millisecond, blocked: 25 * time.Second, replaced: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 				writeUntilCalm(t, f, p)
 				epoch := p.LeaderEpoch()
 				f.brokers[0].engine.DiskSynced(c.syncTime)
+				f.brokers[0].engine.SetLeaderTable(fabricLeaders{f})
 
 				release := make(chan struct{})
 				f.brokers[0].fs.(*vfs.ErrFS).Hook(func(op vfs.Op, _ string) error {
@@ -42,6 +43,12 @@ func TestHungWriteEndsQuiescence(t *testing.T) {
 				time.Sleep(c.blocked)
 				if replaced := f.at(2).LeaderEpoch() > epoch; replaced != c.replaced {
 					t.Errorf("replaced is %t after %s, want %t", replaced, c.blocked, c.replaced)
+				}
+				if resigned := !p.Leadership().Leading && f.brokers[0].stranded.Load() > 0; resigned != c.replaced {
+					t.Errorf("the leader has sent its clients away: %t, want %t", resigned, c.replaced)
+				}
+				if c.replaced && !t.Failed() {
+					mustCommit(t, f.leader(1), "meanwhile")
 				}
 
 				close(release)
