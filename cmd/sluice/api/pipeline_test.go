@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/binary"
 	"io"
 	"runtime"
 	"testing"
@@ -107,25 +106,16 @@ func TestPipelineKeepsTheCountDuringAnElection(t *testing.T) {
 		time.Sleep(electionPatience)
 		synctest.Wait()
 
-		// The client reads only the first responses, so the later requests stay pending.
-		for range 64 {
-			c.skipResponse()
-		}
+		// The client reads every response, because an unread one can block the connection's reader.
+		others.full.Store(true)
+		go func() { _, _ = io.Copy(io.Discard, c.conn) }()
 		synctest.Wait()
-		if written := topic.Partitions[0].LogEnd(); written < 1000 {
-			t.Errorf("the pipeline has taken %d batches after the election, want at least 1,000", written)
+
+		p := topic.Partitions[0]
+		if pending := p.LogEnd() - p.HighWatermark(); pending < 1000 {
+			t.Errorf("%d requests are pending after the election, want at least 1,000", pending)
 		}
 	})
-}
-
-func (c *client) skipResponse() {
-	var size int32
-	if err := binary.Read(c.conn, binary.BigEndian, &size); err != nil {
-		c.t.Fatal(err)
-	}
-	if _, err := io.CopyN(io.Discard, c.conn, int64(size)); err != nil {
-		c.t.Fatal(err)
-	}
 }
 
 func TestOnlyALastingFullPipelineIsReported(t *testing.T) {
