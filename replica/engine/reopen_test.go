@@ -113,6 +113,18 @@ func TestLeaderThatResigned(t *testing.T) {
 
 // TestRoomAgain: writes go on once the leader's disk has room again, also when clients never stop trying.
 func TestRoomAgain(t *testing.T) {
+	t.Run("quiescent followers", func(t *testing.T) { roomAgain(t, (*fabric).allUp) })
+
+	// These followers do not know that their leader is alive, so each write restarts its count of idle ticks.
+	t.Run("followers with ticks", func(t *testing.T) {
+		roomAgain(t, func(f *fabric) {
+			f.brokers[0].engine.BrokerUp(2)
+			f.brokers[0].engine.BrokerUp(3)
+		})
+	})
+}
+
+func roomAgain(t *testing.T, reportUp func(*fabric)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFabric(t, 3)
 		defer f.close()
@@ -122,7 +134,7 @@ func TestRoomAgain(t *testing.T) {
 		f.open(Spec{Replicas: on(1, 2, 3)})
 		p := f.leader()
 		mustCommit(t, p, "one")
-		f.allUp() // a broker that reports its disk is up
+		reportUp(f) // a broker that reports its disk is up
 		for _, other := range []kafkaproto.NodeID{2, 3} {
 			f.brokers[0].engine.BrokerFull(other, true) // or one of them would lead
 		}

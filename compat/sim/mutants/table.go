@@ -214,7 +214,7 @@ var mutants = []mutant{
 	{"full disks: a replica is discarded before its records are uploaded", "replica/engine/shortage.go", " || start < end {", " {",
 		detector{simulator, "TestFullDisks", 3}},
 	{"full disks: a leader keeps records that cannot commit", "replica/engine/shortage.go", "s.ticks >= starvedTicks+slow", "s.ticks < -slow",
-		detector{simulator, "TestFullDisks", 3}},
+		detector{simulator, "TestFullDisks", 75}},
 	{"a broker behind a failed link counts as down", "cmd/sluice/assembly/adapters.go", "p.Alive(n) || !p.Quorum()",
 		"p.Member.Up(n) || !p.Quorum()", outages(4)},
 	{"an outdated follower responds as if nothing were new", "cmd/sluice/api/refer_fetch.go", "standing == outdated",
