@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -26,8 +27,8 @@ const (
 	blockedTicks = 3
 	// syncsPerWrite is the number of syncs that a write may wait for, including one that is already running.
 	syncsPerWrite = 3
-	// hungAfter allows a write the slowest syncs of a working disk. The probe does not time a write-ahead log's own volume.
-	hungAfter = syncsPerWrite * 5 * time.Second
+	// slowestSync is the longest sync of a working disk.
+	slowestSync = 5 * time.Second
 )
 
 // diskHealth is what the broker's disk probe has reported.
@@ -35,6 +36,14 @@ type diskHealth struct {
 	syncTime atomic.Int64 // a time.Duration: the maximum of the recent syncs
 	stalled  atomic.Bool
 	suspect  atomic.Bool // a group has resigned while nothing showed that the disk was the cause
+}
+
+// hungAfter returns how long a write may block its group while the disk probe shows fast syncs.
+func hungAfter(s *store.Store) time.Duration {
+	if s.WALStats().Load.OwnDir != "" { // The probe does not time that volume.
+		return syncsPerWrite * slowestSync
+	}
+	return slowestSync
 }
 
 // DiskSynced reports how long a sync of the disk probe took. Calls must not overlap.
@@ -125,7 +134,8 @@ func (r *replicated) sendWhileBlocked(missed int) {
 	switch {
 	case blocked <= syncsPerWrite*time.Duration(r.e.disk.syncTime.Load()):
 		m.Type = pb.MsgHeartbeat
-	case blocked > hungAfter && r.e.store.Stalled() != "": // Raft ignores a rejection on a follower, but it ends quiescence.
+	case r.e.store.Stalled() != "" && blocked > hungAfter(r.e.store):
+		// Raft ignores a rejection on a follower, but it ends quiescence.
 		m.Type = pb.MsgAppResp
 		m.Reject = true
 	default: // An overloaded CPU also makes groups miss ticks.

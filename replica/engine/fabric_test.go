@@ -47,7 +47,8 @@ type testBroker struct {
 	fs      vfs.FS
 	store   *store.Store
 	engine  *Engine
-	reserve int64 // from the next start on
+	reserve int64  // from the next start on
+	walDir  string // likewise
 	placed  [][]Replica
 	sent    atomic.Int64
 	streams atomic.Int64
@@ -127,6 +128,7 @@ func (f *fabric) line(from, to *testBroker) {
 func (b *testBroker) start() {
 	var err error
 	b.store, err = store.Open(store.Options{FS: b.fs, Dir: "/data", Logger: slog.New(slog.DiscardHandler), BootID: "boot", Reserve: b.reserve,
+		WALDir:  b.walDir,
 		Cleaner: store.CleanerOptions{Enabled: true}, Journal: journal.Options{ExtendBytes: 16 << 10}, MayEvict: func() bool { return true }})
 	if err != nil {
 		b.f.t.Fatal(err)

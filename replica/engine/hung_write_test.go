@@ -2,6 +2,7 @@ package engine
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluicelog/sluice/log/vfs"
@@ -10,16 +11,25 @@ import (
 // TestHungWriteEndsQuiescence blocks one write of a leader whose broker stays alive, and whose followers have no ticks.
 func TestHungWriteEndsQuiescence(t *testing.T) {
 	for _, c := range []struct {
-		name              string
+		name, walDir      string
 		syncTime, blocked time.Duration
 		replaced          bool
 	}{
-		{name: "a slow write-ahead log", syncTime: time.Millisecond, blocked: 14 * time.Second, replaced: false},
+		{name: "a short wait", syncTime: time.Millisecond, blocked: 5 * time.Second, replaced: false},
+		{name: "a slow write-ahead log", walDir: "/wal", syncTime: time.Millisecond, blocked: 14 * time.Second, replaced: false},
 		{name: "a slow disk", syncTime: 5 * time.Second, blocked: 14 * time.Second, replaced: false},
-		{name: "a hung write", syncTime: time.Millisecond, blocked: 25 * time.Second, replaced: true},
+		{name: "a hung write", syncTime: time.Millisecond, blocked: 12 * time.Second, replaced: true},
+		{name: "a hung write with two volumes", walDir: "/wal", syncTime: time.Millisecond, blocked: 25 * time.Second, replaced: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFabric(t, 3)
+				defer f.close()
+				f.brokers[0].walDir = c.walDir
+				f.brokers[0].restart()
+				f.open(Spec{Replicas: on(1, 2, 3)})
+
+				p := f.leader(2, 3)
 				writeUntilCalm(t, f, p)
 				epoch := p.LeaderEpoch()
 				f.brokers[0].engine.DiskSynced(c.syncTime)
