@@ -92,6 +92,7 @@ func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthRepor
 		report.addBlockers(blockers.result(ctx, v))
 	}
 	report.add(listed)
+	report.qualifyWorks()
 	return v.status(), report, nil
 }
 
@@ -279,6 +280,14 @@ func (v *View) works() string {
 		return fmt.Sprintf("all %s can be read and written", count(all, "partition"))
 	}
 	return fmt.Sprintf("%d of %s can be read, %d written", readable, count(all, "partition"), writable)
+}
+
+// qualifyWorks limits the count of writable partitions, which rests on metadata, if a broker reports a stall.
+func (r *HealthReport) qualifyWorks() {
+	stalled := slices.ContainsFunc(r.Degraded, func(s Symptom) bool { return s.Kind == "disk_stalled" || s.Kind == "commit_stalled" })
+	if stalled && strings.HasSuffix(r.Works[0], "written") {
+		r.Works[0] += ", except where the stall blocks writes"
+	}
 }
 
 // addBlockers adds the groups that block acked retention.

@@ -134,3 +134,21 @@ func TestObstacleNamesTheSelectedPartition(t *testing.T) {
 		}
 	}
 }
+
+func TestStallQualifiesWhatWorks(t *testing.T) {
+	const all, nothing = "all 3 partitions can be read and written", "nothing: no partition has a reachable leader"
+	for _, c := range []struct{ kind, works, want string }{
+		{"disk_stalled", all, all + ", except where the stall blocks writes"},
+		{"commit_stalled", all, all + ", except where the stall blocks writes"},
+		{"disk_stalled", nothing, nothing},
+		{"mirror_stalled", all, all},
+	} {
+		r := HealthReport{Works: []string{c.works}}
+		r.add(reported{1: {{Kind: c.kind}}})
+		r.qualifyWorks()
+
+		if r.Works[0] != c.want {
+			t.Errorf("with %s: got %q, want %q", c.kind, r.Works[0], c.want)
+		}
+	}
+}
