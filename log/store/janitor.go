@@ -100,17 +100,21 @@ func (j *janitor) kick() {
 
 // post runs fn on the janitor's goroutine; on the caller's when that has ended.
 func (j *janitor) post(fn func()) {
-	j.mu.Lock()
-	stopped := j.mu.stopped
-	if !stopped {
-		j.mu.jobs = append(j.mu.jobs, fn)
-	}
-	j.mu.Unlock()
-	if stopped {
+	if !j.enqueue(fn) {
 		fn()
 		return
 	}
 	j.kick()
+}
+
+// enqueue adds fn to the next pass without waking the janitor. It reports false if the janitor has ended.
+func (j *janitor) enqueue(fn func()) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.mu.stopped {
+		j.mu.jobs = append(j.mu.jobs, fn)
+	}
+	return !j.mu.stopped
 }
 
 // epochs has the log's leader-epoch-checkpoint written in the next passes; once the janitor has ended, by Close.

@@ -35,7 +35,7 @@ type raftState struct {
 	// applied is where RaftStorage.Applied continues its search, because it is called for every message.
 	applied atomic.Uint64
 	// obsolete is a log start that the leader wants: the entry may not be written here yet.
-	obsolete atomic.Int64
+	obsolete obsoleteStart
 
 	viewMu sync.Mutex // one refresh of view at a time
 

@@ -127,17 +127,7 @@ func (l *Log) appliesLimits() bool { return !l.raft.on.Load() && !l.evicted() }
 
 // decidedStart is the log start, or the one that Obsolete has announced.
 func (l *Log) decidedStart() kafkaproto.Offset {
-	return max(l.StartOffset(), min(kafkaproto.Offset(l.raft.obsolete.Load()), l.HighWatermark()))
-}
-
-// Obsolete tells that the leader's log is to begin at start, where the entry of it may not have come: a disk that takes
-// no entries gets room by it. The segments below go, as far as they are committed here.
-func (l *Log) Obsolete(start kafkaproto.Offset) {
-	if start <= l.StartOffset() {
-		return
-	}
-	l.raft.obsolete.Store(int64(start))
-	l.retainSoon()
+	return max(l.StartOffset(), min(kafkaproto.Offset(l.raft.obsolete.offset.Load()), l.HighWatermark()))
 }
 
 // retainSoon has the janitor look what may go.

@@ -238,6 +238,11 @@ func (g *Group) ProposeLogStart(start kafkaproto.Offset) error {
 	if !g.role.Leading {
 		return g.notLeader()
 	}
+	if g.blockEr != nil && start <= g.wanted { // repeated entries would accumulate in memory
+		g.log.Obsolete(start)
+		return nil
+	}
+
 	err := g.rn.Propose(store.LogStartProposal(start))
 	if errors.Is(err, raft.ErrProposalDropped) {
 		return g.notLeader()

@@ -1,0 +1,72 @@
+package engine
+
+import (
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// A leader that cannot write applies its proposed log start early. If that deletes nothing, retention requests the same
+// log start again.
+func TestRetentionIsPacedWhileTheLeaderCannotWrite(t *testing.T) {
+	const blockedSeconds = 16 * 60 // three retention checks
+
+	synctest.Test(t, func(t *testing.T) {
+		f := newFabric(t, 3)
+		defer f.close()
+		f.allUp()
+
+		spec := Spec{Replicas: on(1, 2, 3)}
+		spec.Config.RetentionAge = time.Minute
+		f.open(spec)
+		p := f.leader()
+		mustCommit(t, p, "old")
+		f.same(1, 2, 3)
+		before, _ := p.log.RaftStorage().LastIndex()
+
+		var attempts atomic.Int64
+		p.log.GuardDeletion(func(upTo kafkaproto.Offset) kafkaproto.Offset {
+			if attempts.Add(1) > blockedSeconds {
+				return upTo // ends a busy loop, which would stop the clock
+			}
+			return 0
+		})
+
+		var freed atomic.Bool
+		for _, b := range f.brokers {
+			b.fs.(*vfs.ErrFS).Hook(func(op vfs.Op, name string) error {
+				if op == vfs.OpWrite && strings.HasSuffix(name, ".log") && !freed.Load() {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+			for _, other := range f.brokers {
+				b.engine.BrokerFull(other.node, true)
+			}
+		}
+
+		_, _ = p.Append(oneRecord("blocked"), AppendOptions{NowMs: testNow, All: true})
+		time.Sleep(blockedSeconds * time.Second)
+		if n := attempts.Load(); n == 0 || n > blockedSeconds {
+			t.Errorf("%d attempts to delete in %d seconds", n, blockedSeconds)
+		}
+
+		p.log.GuardDeletion(nil)
+		time.Sleep(2 * time.Second)
+		if p.LogStart() != 1 {
+			t.Errorf("the log starts at %d after the deletion became possible, want 1", p.LogStart())
+		}
+
+		freed.Store(true)
+		time.Sleep(10 * time.Second)
+		if after, _ := p.log.RaftStorage().LastIndex(); after != before+2 {
+			t.Errorf("the log has %d new entries, want the batch and one log start", after-before)
+		}
+	})
+}
