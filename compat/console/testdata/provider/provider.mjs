@@ -8,7 +8,10 @@ import { text } from 'node:stream/consumers';
 import Provider from 'oidc-provider';
 
 const { issuer, keystore, clients, accounts } = JSON.parse(process.argv.at(-1));
-const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+// Generating a key can take seconds on a busy machine, and a broker does not wait that long for a token.
+const newKey = () => generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey;
+const privateKey = newKey();
+const unpublishedKey = Object.values(accounts).some((account) => account.foreignKey) && newKey();
 const provider = new Provider(issuer, {
   clients,
   jwks: { keys: [privateKey.export({ format: 'jwk' })] },
@@ -36,7 +39,7 @@ provider.use(async (ctx, next) => {
   const claims = JSON.parse(Buffer.from(payload, 'base64url'));
   const { forged, foreignKey } = accounts[claims.sub] ?? {};
   if (forged || foreignKey) {
-    const key = foreignKey ? generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey : privateKey;
+    const key = foreignKey ? unpublishedKey : privateKey;
     const signed = `${header}.${Buffer.from(JSON.stringify({ ...claims, ...forged })).toString('base64url')}`;
     ctx.body.id_token = `${signed}.${sign('sha256', Buffer.from(signed), key).toString('base64url')}`;
   }
