@@ -12,6 +12,25 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
+// blockWrites fills all disks until the result is set, and leaves the leader with a batch that it cannot write.
+func blockWrites(f *fabric, p *Partition) *atomic.Bool {
+	var freed atomic.Bool
+	for _, b := range f.brokers {
+		b.fs.(*vfs.ErrFS).Hook(func(op vfs.Op, name string) error {
+			if op == vfs.OpWrite && strings.HasSuffix(name, ".log") && !freed.Load() {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		for _, other := range f.brokers {
+			b.engine.BrokerFull(other.node, true)
+		}
+	}
+
+	_, _ = p.Append(oneRecord("blocked"), AppendOptions{NowMs: testNow, All: true})
+	return &freed
+}
+
 // A leader that cannot write applies its proposed log start early. If that deletes nothing, retention requests the same
 // log start again.
 func TestRetentionIsPacedWhileTheLeaderCannotWrite(t *testing.T) {
@@ -38,20 +57,7 @@ func TestRetentionIsPacedWhileTheLeaderCannotWrite(t *testing.T) {
 			return 0
 		})
 
-		var freed atomic.Bool
-		for _, b := range f.brokers {
-			b.fs.(*vfs.ErrFS).Hook(func(op vfs.Op, name string) error {
-				if op == vfs.OpWrite && strings.HasSuffix(name, ".log") && !freed.Load() {
-					return syscall.ENOSPC
-				}
-				return nil
-			})
-			for _, other := range f.brokers {
-				b.engine.BrokerFull(other.node, true)
-			}
-		}
-
-		_, _ = p.Append(oneRecord("blocked"), AppendOptions{NowMs: testNow, All: true})
+		freed := blockWrites(f, p)
 		time.Sleep(blockedSeconds * time.Second)
 		if n := attempts.Load(); n == 0 || n > blockedSeconds {
 			t.Errorf("%d attempts to delete in %d seconds", n, blockedSeconds)
@@ -67,6 +73,28 @@ func TestRetentionIsPacedWhileTheLeaderCannotWrite(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		if after, _ := p.log.RaftStorage().LastIndex(); after != before+2 {
 			t.Errorf("the log has %d new entries, want the batch and one log start", after-before)
+		}
+	})
+}
+
+func TestLeaderThatCannotWriteAppliesTheHighestLogStart(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		mustCommit(t, p, "second")
+		f.same(1, 2, 3)
+		end := p.HighWatermark()
+
+		p.log.GuardDeletion(func(kafkaproto.Offset) kafkaproto.Offset { return 0 })
+		defer blockWrites(f, p).Store(true)
+		time.Sleep(time.Second)
+
+		p.MoveLogStart(end)
+		time.Sleep(time.Second)
+
+		p.log.GuardDeletion(nil)
+		p.MoveLogStart(end - 1)
+		time.Sleep(2 * time.Second)
+		if p.LogStart() != end {
+			t.Errorf("the log starts at %d, want %d", p.LogStart(), end)
 		}
 	})
 }

@@ -239,7 +239,7 @@ func (g *Group) ProposeLogStart(start kafkaproto.Offset) error {
 		return g.notLeader()
 	}
 	if g.blockEr != nil && start <= g.wanted { // repeated entries would accumulate in memory
-		g.log.Obsolete(start)
+		g.log.Obsolete(g.wanted)
 		return nil
 	}
 
