@@ -28,7 +28,7 @@ func (l *Log) Obsolete(start kafkaproto.Offset) {
 		})
 	}
 
-	// Retention that deletes nothing makes the leader report the same start again, so a repeat waits for the next tick.
+	// Retention that deletes nothing makes the leader report the same start again, so a repeat must not wake the janitor.
 	if int64(start) > previous {
 		l.store.janitor.kick()
 	}

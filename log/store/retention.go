@@ -30,7 +30,9 @@ func (l *Log) retainOrRetry() {
 		if err == nil || l.Offline() != nil {
 			return nil
 		}
-		l.store.log.Warn("failed to apply retention; retrying", "partition", l.tp.String(), "error", err)
+		if !vfs.IsNoSpace(err) || l.store.space.retentionWarning.allow(l.store.clock.Now(), warnEvery) {
+			l.store.log.Warn("failed to apply retention; retrying", "partition", l.tp.String(), "error", err)
+		}
 		return jobFailure(err)
 	})
 }

@@ -33,6 +33,8 @@ type space struct {
 
 	shrinking overdraft // see Log.admitShrinking
 
+	retentionWarning rateLimit // on a full disk, retention can fail for every log in every pass
+
 	internalSegment atomic.Int64 // see Log.rollBytes; 0 until the free space is known
 }
 
