@@ -21,7 +21,7 @@ measure() {
   full) bin/bench -full -pairs 1 -full-sizes 1 -only 'memory|crash|clean stop' "${more[@]}" ;;
   distance) bin/bench -distances 1,30,70 -pairs 1 -warm 30s "${more[@]}" ;;
   zones) bin/bench -zones "${more[@]}" ;;
-  age) bin/bench -age -age-scale 0.5 "${more[@]}" ;;
+  age) TMPDIR=/dev/shm bin/bench -age -age-scale 0.1 "${more[@]}" ;;
   schemas) go_bench cmd/sluice/api -test.bench Validation -test.benchtime 50x -test.count 3 ;;
   scale) go_bench compat/scale -test.bench 'Scale|Brokers' -test.benchtime 1x ;;
   lookup) SLUICE_BENCH_KEYS=10000000 go_bench log/store -test.bench 'Lookup$' -test.benchtime 20000x ;;
