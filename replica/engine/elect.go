@@ -2,13 +2,24 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/group"
 )
+
+const (
+	// catchUpWait is how long an election waits for an in-sync replica that lags, for example during one slow sync.
+	catchUpWait = time.Second
+	catchUpPoll = tickEvery / 2
+)
+
+// errCatchingUp rejects a transfer to an in-sync replica that lags. Raft would block writes until it has caught up.
+var errCatchingUp = errNotTaken()
 
 // Election is the wish that another broker leads a partition.
 type Election struct {
@@ -34,10 +45,11 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 	}
 	fates := make(chan fate, len(all))
 	errs := make([]error, len(all))
+	deadline := e.clock.Steady() + catchUpWait
 	for i, x := range all {
 		errs[i] = kerr.RequestTimedOut
 		if r := e.group(x.Partition); r != nil {
-			r.handTo(x.To, func(err error) { fates <- fate{i, err} })
+			r.transferWhenCaughtUp(ctx, x.To, deadline, func(err error) { fates <- fate{i, err} })
 		} else {
 			fates <- fate{i, kerr.NotLeaderForPartition}
 		}
@@ -55,6 +67,31 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 	return errs
 }
 
+// transferWhenCaughtUp is handTo, repeated until a monotonic deadline while the replica is catching up or no leader is known.
+func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.NodeID, deadline time.Duration, fn func(error)) {
+	r.handTo(n, func(err error) {
+		// The automatic return to the preferred leader waits for the same replica, and may come first.
+		deposed := errors.Is(err, kerr.NotLeaderForPartition)
+		leader := r.lead.Load().Leader
+		if deposed && leader == n {
+			fn(nil)
+			return
+		}
+
+		undecided := errors.Is(err, errCatchingUp) || deposed && leader == noNode
+		if !undecided || r.e.clock.Steady() >= deadline {
+			fn(err)
+			return
+		}
+
+		r.e.clock.AfterFunc(catchUpPoll, func() {
+			if ctx.Err() == nil && r.e.tasks.ctx.Err() == nil { // otherwise Elect has returned
+				r.transferWhenCaughtUp(ctx, n, deadline, fn)
+			}
+		})
+	})
+}
+
 // Transfer starts a leadership transfer and does not wait for it. It does nothing if the target is shutting down.
 func (e *Engine) Transfer(id kafkaproto.PartitionID, to kafkaproto.NodeID) {
 	if r := e.group(id); r != nil && !e.isStopping(to) {
@@ -67,14 +104,22 @@ func (e *Engine) Transfer(id kafkaproto.PartitionID, to kafkaproto.NodeID) {
 func (r *replicated) handTo(n kafkaproto.NodeID, fn func(error)) {
 	begin := func(g *group.Group) bool {
 		h := handover{until: r.ticks + quietAfter, fn: fn}
+		catchingUp := false
 		g.Progress(func(id uint64, p group.Progress) {
-			if r.nodes[id] == n && id != r.self && !p.Learner && !r.followers.get(id).unfit && r.hasRoom(n) && r.isNear(id, &p) {
+			if r.nodes[id] != n || id == r.self || p.Learner || r.followers.get(id).unfit || !r.hasRoom(n) {
+				return
+			}
+			if r.isNear(id, &p) {
 				h.to = id
+			} else {
+				catchingUp = r.isInSync(id, &p)
 			}
 		})
 		switch {
 		case !g.Role().Leading:
 			h.err = kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker does not lead %s", r.p.tp)
+		case h.to == 0 && catchingUp:
+			h.err = errCatchingUp
 		case h.to == 0:
 			h.err = errNotTaken()
 		default:

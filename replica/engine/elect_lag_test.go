@@ -1,0 +1,62 @@
+package engine
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+func TestElectWaitsForAnInSyncReplicaToCatchUp(t *testing.T) {
+	for lag, want := range map[time.Duration]error{300 * time.Millisecond: nil, time.Minute: kerr.PreferredLeaderNotAvailable} {
+		onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+			f.same(1, 2, 3)
+			resumes := time.Now().Add(lag)
+			f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
+				return to == 3 && m.Type == pb.MsgApp && time.Now().Before(resumes)
+			})
+			mustCommit(t, p, "missed")
+			time.Sleep(2 * tickEvery)
+
+			began := time.Now()
+			result := make(chan error, 1)
+			go func() {
+				result <- f.brokers[0].engine.Elect(t.Context(), []Election{{Partition: partitionID(1), To: 3}})[0]
+			}()
+			time.Sleep(tickEvery / 2)
+			mustCommit(t, p, "the wait blocks no write")
+
+			if err := <-result; !errors.Is(err, want) || time.Since(began) > 2*time.Second {
+				t.Errorf("with a lag of %v: got %v after %v, want %v", lag, err, time.Since(began), want)
+			}
+			if leader := p.Leadership().Leader; (leader == 3) != (want == nil) {
+				t.Errorf("with a lag of %v, broker %d leads", lag, leader)
+			}
+		})
+	}
+}
+
+func TestElectSucceedsIfAnotherTransferCameFirst(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		f.same(1, 2, 3)
+		announced := time.Now().Add(3 * tickEvery)
+		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
+			return to == 1 && m.Type != pb.MsgVote && time.Now().Before(announced)
+		})
+
+		former := f.brokers[0].engine
+		former.Transfer(partitionID(1), 3)
+		time.Sleep(tickEvery)
+		if leader := p.Leadership().Leader; leader != noNode {
+			t.Fatalf("the former leader already follows broker %d", leader)
+		}
+
+		if err := former.Elect(t.Context(), []Election{{Partition: partitionID(1), To: 3}})[0]; err != nil {
+			t.Errorf("got %v, and broker %d leads", err, p.Leadership().Leader)
+		}
+	})
+}
