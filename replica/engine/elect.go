@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -13,9 +12,9 @@ import (
 )
 
 const (
-	// catchUpWait is how long an election waits for an in-sync replica that lags, for example during one slow sync.
-	catchUpWait = time.Second
-	catchUpPoll = tickEvery / 2
+	// An election waits a second for an in-sync replica that lags, for example during one slow sync.
+	catchUpRetries = 20
+	catchUpPoll    = tickEvery / 2
 )
 
 // errCatchingUp rejects a transfer to an in-sync replica that lags. Raft would block writes until it has caught up.
@@ -36,7 +35,7 @@ type handover struct {
 }
 
 // Elect hands partitions that this broker leads to others, and waits until those lead. The errors are in
-// the order of the elections: NOT_LEADER; PREFERRED_LEADER_NOT_AVAILABLE when the replica lacks records,
+// the order of the elections: NOT_LEADER, unless the target leads; PREFERRED_LEADER_NOT_AVAILABLE when the replica lacks records,
 // has a full disk or did not take over; REQUEST_TIMED_OUT when ctx ended first. No record is lost, whatever comes of it.
 func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 	type fate struct {
@@ -45,11 +44,10 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 	}
 	fates := make(chan fate, len(all))
 	errs := make([]error, len(all))
-	deadline := e.clock.Steady() + catchUpWait
 	for i, x := range all {
 		errs[i] = kerr.RequestTimedOut
 		if r := e.group(x.Partition); r != nil {
-			r.transferWhenCaughtUp(ctx, x.To, deadline, func(err error) { fates <- fate{i, err} })
+			r.transferWhenCaughtUp(ctx, x.To, catchUpRetries, func(err error) { fates <- fate{i, err} })
 		} else {
 			fates <- fate{i, kerr.NotLeaderForPartition}
 		}
@@ -67,8 +65,8 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 	return errs
 }
 
-// transferWhenCaughtUp is handTo, repeated until a monotonic deadline while the replica is catching up or no leader is known.
-func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.NodeID, deadline time.Duration, fn func(error)) {
+// transferWhenCaughtUp is handTo, with retries while the replica is catching up or no leader is known.
+func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.NodeID, retries int, fn func(error)) {
 	r.handTo(n, func(err error) {
 		// The automatic return to the preferred leader waits for the same replica, and may come first.
 		deposed := errors.Is(err, kerr.NotLeaderForPartition)
@@ -79,15 +77,20 @@ func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.Node
 		}
 
 		undecided := errors.Is(err, errCatchingUp) || deposed && leader == noNode
-		if !undecided || r.e.clock.Steady() >= deadline {
+		if !undecided || retries == 0 {
 			fn(err)
 			return
 		}
 
 		r.e.clock.AfterFunc(catchUpPoll, func() {
-			if ctx.Err() == nil && r.e.tasks.ctx.Err() == nil { // otherwise Elect has returned
-				r.transferWhenCaughtUp(ctx, n, deadline, fn)
+			abandoned := ctx.Err() != nil || r.e.tasks.ctx.Err() != nil
+			gone := r.e.group(r.p.id) != r || r.p.Offline() != nil // handTo would never call back
+			if abandoned || gone || r.e.isStopping(n) {
+				fn(err)
+				return
 			}
+
+			r.transferWhenCaughtUp(ctx, n, retries-1, fn)
 		})
 	})
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -59,4 +60,28 @@ func TestElectSucceedsIfAnotherTransferCameFirst(t *testing.T) {
 			t.Errorf("got %v, and broker %d leads", err, p.Leadership().Leader)
 		}
 	})
+}
+
+func TestElectStopsWaiting(t *testing.T) {
+	for name, event := range map[string]func(*Engine){
+		"the target shuts down":    func(e *Engine) { e.SetStopping([]kafkaproto.NodeID{3}) },
+		"the partition is deleted": func(e *Engine) { _ = e.Delete(partitionID(1)) },
+	} {
+		onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+			f.same(1, 2, 3)
+			f.isolate(3, true)
+			mustCommit(t, p, "missed")
+			time.Sleep(2 * tickEvery)
+
+			leader := f.brokers[0].engine
+			time.AfterFunc(catchUpPoll/2, func() { event(leader) })
+			ctx, cancel := context.WithTimeout(t.Context(), 2*catchUpPoll)
+			defer cancel()
+
+			err := leader.Elect(ctx, []Election{{Partition: partitionID(1), To: 3}})[0]
+			if !errors.Is(err, kerr.PreferredLeaderNotAvailable) {
+				t.Errorf("%s: got %v", name, err)
+			}
+		})
+	}
 }
