@@ -123,8 +123,21 @@ func (e *env) lead(ctx context.Context, c *client, p kadm.PartitionDetail, to in
 	}
 }
 
-// elect has preferred leaders lead. That one does already is no error.
+// electAttempts is low because a failed transfer can block a partition's writes for a second.
+const electAttempts = 3
+
+// elect elects preferred leaders. It retries, because a broker rejects an election while leadership is changing.
 func (c *client) elect(ctx context.Context, partitions ...tp) error {
+	for attempt := 1; ; attempt++ {
+		err := c.electOnce(ctx, partitions)
+		if !retry.Retriable(err) || attempt == electAttempts || !pause(ctx, lastLook) {
+			return err
+		}
+	}
+}
+
+// electOnce sends one election. A preferred replica that already leads is no error.
+func (c *client) electOnce(ctx context.Context, partitions []tp) error {
 	set := make(kadm.TopicsSet)
 	for _, p := range partitions {
 		set.Add(p.topic, p.partition)
