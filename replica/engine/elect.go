@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -15,6 +16,8 @@ const (
 	// An election waits a second for an in-sync replica that lags, for example during one slow sync.
 	catchUpRetries = 20
 	catchUpPoll    = tickEvery / 2
+	// catchUpLimit ends all waits of a large election before the broker that forwarded it times out.
+	catchUpLimit = 3 * time.Second
 )
 
 // errCatchingUp rejects a transfer to an in-sync replica that lags. Raft would block writes until it has caught up.
@@ -42,12 +45,17 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 		at  int
 		err error
 	}
+
+	waiting, stopWaiting := context.WithCancel(ctx)
+	defer stopWaiting()
+	defer e.clock.AfterFunc(catchUpLimit, stopWaiting).Stop()
+
 	fates := make(chan fate, len(all))
 	errs := make([]error, len(all))
 	for i, x := range all {
 		errs[i] = kerr.RequestTimedOut
 		if r := e.group(x.Partition); r != nil {
-			r.transferWhenCaughtUp(ctx, x.To, catchUpRetries, func(err error) { fates <- fate{i, err} })
+			r.transferWhenCaughtUp(waiting, x.To, catchUpRetries, func(err error) { fates <- fate{i, err} })
 		} else {
 			fates <- fate{i, kerr.NotLeaderForPartition}
 		}
@@ -83,9 +91,8 @@ func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.Node
 		}
 
 		r.e.clock.AfterFunc(catchUpPoll, func() {
-			abandoned := ctx.Err() != nil || r.e.tasks.ctx.Err() != nil
 			gone := r.e.group(r.p.id) != r || r.p.Offline() != nil // handTo would never call back
-			if abandoned || gone || r.e.isStopping(n) {
+			if ctx.Err() != nil || gone || r.e.isStopping(n) {
 				fn(err)
 				return
 			}
