@@ -128,12 +128,15 @@ const electAttempts = 3
 
 // elect elects preferred leaders. It retries, because a broker rejects an election while leadership is changing.
 func (c *client) elect(ctx context.Context, partitions ...tp) error {
-	for attempt := 1; ; attempt++ {
-		err := c.electOnce(ctx, partitions)
-		if !retry.Retriable(err) || attempt == electAttempts || !pause(ctx, lastLook) {
-			return err
+	err := c.electOnce(ctx, partitions)
+	for attempt := 1; attempt < electAttempts && retry.Retriable(err) && pause(ctx, lastLook); attempt++ {
+		next := c.electOnce(ctx, partitions)
+		if errors.Is(next, context.DeadlineExceeded) {
+			break // the previous error explains more
 		}
+		err = next
 	}
+	return err
 }
 
 // electOnce sends one election. A preferred replica that already leads is no error.

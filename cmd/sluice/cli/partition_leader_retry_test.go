@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -28,6 +29,20 @@ func TestElectRetriesTheErrorOfAPartition(t *testing.T) {
 		err := c.elect(t.Context(), tp{"missing", 0})
 		if sent := requests.Load() - 2; !errors.Is(err, kerr.UnknownTopicOrPartition) || sent != electAttempts {
 			t.Errorf("with a lasting error: got %v after %d requests", err, sent)
+		}
+	})
+}
+
+func TestElectReportsTheRejectionAtItsDeadline(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		var requests atomic.Int32
+		onlyFirst := func() bool { return requests.Add(1) == 1 }
+		c := &client{adm: kadm.NewClient(start(t).intercepting(kmsg.ElectLeaders, onlyFirst).Client)}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*lastLook)
+		defer cancel()
+
+		if err := c.elect(ctx, tp{"missing", 0}); !errors.Is(err, kerr.UnknownTopicOrPartition) || requests.Load() != 2 {
+			t.Errorf("got %v after %d requests", err, requests.Load())
 		}
 	})
 }
