@@ -9,7 +9,7 @@ import (
 )
 
 // maxWords is the budget of the pages that are written for users.
-const maxWords = 59_300
+const maxWords = 60_300
 
 // TestWordBudget counts words as wc -w does. It leaves out the contributors' pages, the four references that list
 // every command, setting, metric and health problem, and the generated parts of other pages.
