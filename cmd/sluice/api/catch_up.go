@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // catchUpWait bounds the wait for received metadata to be applied. A follower learns of a commit about one round trip after
@@ -23,7 +21,7 @@ type catchUp struct {
 // await blocks the connection's reader, before the request is authorized.
 func (c *catchUp) await(r *Request) {
 	b := r.broker
-	if b.Peers == nil || b.Scheduler != nil || !readsMetadata(kmsg.Key(r.Key)) { // A simulation's reads must not block.
+	if b.Peers == nil || b.Scheduler != nil || r.footprint.ordering != readsMetadata { // A simulation's reads must not block.
 		return
 	}
 	received, applied := b.Controller.ReceivedVersion(), b.Controller.Image().Version()
@@ -37,17 +35,5 @@ func (c *catchUp) await(r *Request) {
 	b.spawn(func() { reached.set(b.Controller.AwaitVersion(ctx, received)) })
 	if r.awaitOutcome(reached, b.Clock.Now().Add(catchUpWait), context.DeadlineExceeded) != nil {
 		c.overdue.Store(received)
-	}
-}
-
-// readsMetadata reports whether an API shows metadata, or begins a client's use of it. Produce, Fetch and heartbeats are
-// left out, so that no change delays them.
-func readsMetadata(key kmsg.Key) bool {
-	switch key {
-	case kmsg.Metadata, kmsg.DescribeTopicPartitions, kmsg.FindCoordinator, kmsg.DescribeConfigs, kmsg.DescribeACLs,
-		kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials, kmsg.ListPartitionReassignments, kmsg.SASLHandshake:
-		return true
-	default:
-		return false
 	}
 }

@@ -14,7 +14,7 @@
 //	    new records, group members) is parked with a deadline and answered by who wakes it. One thing is
 //	    waited for: a transaction's first batch for a partition, until the transaction has that partition.
 //	A4  Nothing keeps a request's memory after its answer, unless it was copied.
-//	A5  A connection's requests take effect in the order sent. request_order.go lists those that may overlap.
+//	A5  A connection's requests take effect in the order sent. The row says which may overlap.
 //	A6  A request that waits for a coordinator, the controller or its turn parks its frame, or gives it up to
 //	    frames that wait for memory (retries.go).
 //

@@ -7,20 +7,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
-	"github.com/sluicelog/sluice/kafkaproto/mirrors"
-	"github.com/sluicelog/sluice/kafkaproto/phases"
-	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
-	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 // ordering is a class of requests. It decides which requests of a connection may overlap; see footprint.follows.
 type ordering int8
 
 const (
+	// exclusive overlaps with nothing, as every request does in Kafka.
+	exclusive ordering = iota
 	// pipelined follows only administrative changes.
-	pipelined ordering = iota
+	pipelined
+	// readsMetadata is pipelined, and shows metadata or begins a client's use of it, so it waits in catchUp. Produce, Fetch and
+	// heartbeats are left out, so that no change delays them.
+	readsMetadata
 	// writesPartitions is handed to its partitions in order, and is visible once it has committed.
 	writesPartitions
 	// writesInTransaction is such a write that also depends on its transaction.
@@ -33,111 +33,18 @@ const (
 	ofTransaction
 	// sameKeyOnly overlaps only with its own API. The controller executes those in order, and commits them together.
 	sameKeyOnly
-	// exclusive overlaps with nothing, as every request does in Kafka.
-	exclusive
 )
-
-func orderingOf(body kmsg.Request) ordering {
-	changes := true
-	switch req := body.(type) {
-	case *kmsg.ProduceRequest:
-		if req.TransactionID != nil {
-			return writesInTransaction
-		}
-		return writesPartitions
-	case *kmsg.ShareAcknowledgeRequest:
-		return writesPartitions
-	case *kmsg.ListOffsetsRequest, *kmsg.OffsetForLeaderEpochRequest, *kmsg.DescribeProducersRequest, *records.Request,
-		*kmsg.DescribeTransactionsRequest, *kmsg.ListTransactionsRequest, *kmsg.DescribeShareGroupOffsetsRequest,
-		*kmsg.DescribeLogDirsRequest:
-		return readsPartitions
-	case *kmsg.OffsetCommitRequest, *kmsg.OffsetFetchRequest, *kmsg.OffsetDeleteRequest, *kmsg.JoinGroupRequest,
-		*kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest, *kmsg.LeaveGroupRequest, *kmsg.DescribeGroupsRequest,
-		*kmsg.ListGroupsRequest, *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupDescribeRequest,
-		*kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupDescribeRequest, *kmsg.StreamsGroupHeartbeatRequest,
-		*kmsg.StreamsGroupDescribeRequest:
-		return ofGroup
-	case *kmsg.InitProducerIDRequest:
-		if req.TransactionalID == nil {
-			return pipelined
-		}
-		return ofTransaction
-	case *phases.InitProducerIDRequest:
-		return orderingOf(&req.Known)
-	case *kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest:
-		return ofTransaction
-	case *kmsg.CreateTopicsRequest, *kmsg.DeleteTopicsRequest, *kmsg.CreatePartitionsRequest, *kmsg.CreateACLsRequest,
-		*kmsg.DeleteACLsRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest, *kmsg.AlterClientQuotasRequest,
-		*kmsg.AlterUserSCRAMCredentialsRequest, *kmsg.CreateDelegationTokenRequest, *kmsg.AlterPartitionAssignmentsRequest,
-		*kmsg.UpdateFeaturesRequest, *kmsg.UnregisterBrokerRequest, *kmsg.UnregisterControllerRequest:
-		return sameKeyOnly
-	case *kmsg.FetchRequest, *kmsg.ShareFetchRequest, *kmsg.ApiVersionsRequest, *kmsg.SASLAuthenticateRequest,
-		*kmsg.DescribeClusterRequest, *kmsg.DescribeQuorumRequest, *kmsg.ListConfigResourcesRequest,
-		*kmsg.DescribeDelegationTokenRequest:
-		return pipelined
-	case *mirrors.Request:
-		changes = req.Action != mirrors.Describe && req.Action != mirrors.Check && req.Action != mirrors.Preview
-	case *restore.Request:
-		changes = req.Action == restore.Start || req.Action == restore.Cancel
-	case *remotestorage.Request:
-		changes = req.Action == remotestorage.Claim || req.Action == remotestorage.Prune || req.Action == remotestorage.PruneTopic
-	}
-
-	if changes && !readsMetadata(kmsg.Key(body.Key())) {
-		return exclusive
-	}
-	return pipelined
-}
-
-// soleTransaction returns the transactional id of a request that affects nothing else, or "".
-func soleTransaction(body kmsg.Request) string {
-	switch req := body.(type) {
-	case *kmsg.InitProducerIDRequest:
-		if req.TransactionalID != nil {
-			return *req.TransactionalID
-		}
-	case *phases.InitProducerIDRequest:
-		return soleTransaction(&req.Known)
-	case *kmsg.AddPartitionsToTxnRequest:
-		return req.TransactionalID // Empty in the versions that name several.
-	case *kmsg.AddOffsetsToTxnRequest:
-		return req.TransactionalID
-	case *kmsg.EndTxnRequest:
-		return req.TransactionalID
-	}
-	return ""
-}
-
-// mayBePassed reports whether later requests never wait for this one, because it may wait for other clients or for object
-// storage. It has made its changes by then.
-func mayBePassed(body kmsg.Request) bool {
-	switch req := body.(type) {
-	case *kmsg.FetchRequest, *kmsg.ShareFetchRequest, *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *records.Request:
-		return true
-	case *kmsg.SASLAuthenticateRequest: // It runs on the reader, and may end without Request.finish.
-		return true
-	case *kmsg.ListOffsetsRequest:
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				if p.Timestamp != listLatest && p.Timestamp != listEarliest {
-					return true
-				}
-			}
-		}
-	}
-	return false
-}
 
 // footprint is what a request's place in the order depends on.
 type footprint struct {
 	ordering    ordering
 	counted     bool // later requests may have to wait for it
 	key         int16
-	transaction string // see soleTransaction
+	transaction string // the transactional id of a request that affects nothing else, or ""
 }
 
 func footprintOf(r *Request) footprint {
-	f := footprint{ordering: orderingOf(r.Body), counted: !mayBePassed(r.Body), key: r.Key, transaction: soleTransaction(r.Body)}
+	f := r.row.footprintOf(r.Body)
 	if f.ordering == ofGroup && !r.broker.Groups.IsReady() {
 		f.ordering = exclusive // It may have to create the offsets topic before it reaches the coordinator.
 		f.counted = true
@@ -198,14 +105,10 @@ type footprintCount struct {
 
 // admit blocks the reader until a decoded request may take effect. If it returns false, it has closed the connection.
 func (o *requestOrder) admit(r *Request) bool {
-	if r.broker.Scheduler != nil { // A simulation has one goroutine, which must not wait.
-		return true
-	}
-
 	f := footprintOf(r)
 	for turn := o.begin(f); turn != nil; turn = o.begin(f) {
 		stop := r.whenFrameIsNeeded(func() { turn.set(memory.ErrFull) })
-		open := r.Await(turn.done)
+		open := r.block(turn.done)
 		stop()
 
 		if !open {

@@ -81,7 +81,7 @@ func TestNothingOvertakesAChangeOfObjectStorage(t *testing.T) {
 		remotestorage.PlanPruneTopic: pipelined,
 		remotestorage.VerifyPrefix:   pipelined,
 	} {
-		if got := orderingOf(&remotestorage.Request{Action: action}); got != want {
+		if got := lookup(Supported, remotestorage.Key).footprintOf(&remotestorage.Request{Action: action}).ordering; got != want {
 			t.Errorf("%s has ordering %d, want %d", action, got, want)
 		}
 	}
