@@ -10,9 +10,14 @@
 //	A1  Every API is one row of the table and one file; ApiVersions, metric labels and
 //	    docs/reference/compatibility.md come from the row. What has no row is not advertised (GAPS.md).
 //	A2  A handler answers exactly once: Respond, Nothing, or Close.
-//	A3  A handler runs on its connection's reader and does not wait: what must wait (commit,
-//	    new records, group members) is parked with a deadline and answered by who wakes it. One thing is
-//	    waited for: a transaction's first batch for a partition, until the transaction has that partition.
+//	A3  A handler runs on its connection's reader. A request that waits for a commit, new records or group members is
+//	    parked with a deadline, and whatever wakes it responds. The reader itself blocks only where later requests
+//	    must not overtake, or as back-pressure:
+//	      - for earlier requests (request_order.go) and for metadata that the broker has received (catch_up.go);
+//	      - for a transaction to include a batch's partition (produce_txn.go);
+//	      - for a refresh of the schemas (produce_schema.go) and a share group's topics (filter_schema.go);
+//	      - for a guessed coordinator to take over, before a JoinGroup (refer_join.go);
+//	      - for memory, or a slot for work of which package memory or budget.go limits the amount.
 //	A4  Nothing keeps a request's memory after its answer, unless it was copied.
 //	A5  A connection's requests take effect in the order sent. The row says which may overlap.
 //	A6  A request that waits for a coordinator, the controller or its turn parks its frame, or gives it up to
