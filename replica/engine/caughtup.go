@@ -62,9 +62,9 @@ func (r *replicated) hasCaughtUp(id uint64, p *group.Progress) (caughtUp bool, s
 
 // session counts how often a broker has come up.
 func (e *Engine) session(n kafkaproto.NodeID) uint64 {
-	e.quiet.mu.Lock()
-	defer e.quiet.mu.Unlock()
-	return e.quiet.sessions[n]
+	e.brokers.mu.Lock()
+	defer e.brokers.mu.Unlock()
+	return e.brokers.sessions[n]
 }
 
 // Replication returns false unless this broker leads the partition and is ready.

@@ -224,10 +224,10 @@ func TestRetentionWithoutAReadyLeader(t *testing.T) {
 		time.Sleep(time.Minute)
 		spec.Config.RetentionBytes = 1
 		start()
-		quiet := &f.brokers[0].engine.quiet
-		quiet.mu.Lock()
-		delete(quiet.up, 3) // liveness reports nothing about a broker that it has never heard
-		quiet.mu.Unlock()
+		known := &f.brokers[0].engine.brokers
+		known.mu.Lock()
+		delete(known.up, 3) // liveness reports nothing about a broker that it has never heard
+		known.mu.Unlock()
 		f.beat()
 		time.Sleep(6 * time.Minute)
 		synctest.Wait()

@@ -35,7 +35,7 @@ func (r *replicated) giveUp(cause error, after *after) {
 // die ends a group whose log is offline. The caller holds mu.
 func (r *replicated) die(err error, after *after) {
 	r.dead = err
-	r.e.rest(r)
+	r.stopTicks()
 	r.setLeadership(Leadership{Leader: noNode, Epoch: r.lead.Load().Epoch}, after) // others can lead
 	after.add(func() {
 		r.p.fail(err)

@@ -113,7 +113,7 @@ func (r *replicated) divert(to uint64, m *transport.Message) bool {
 // isIdleHeartbeat reports whether a message is a heartbeat that tells a quiescent follower nothing, while its appends are
 // on the detour. It could not repair their loss either: tickDetours does that. The caller holds mu.
 func (r *replicated) isIdleHeartbeat(to uint64, m *pb.Message) bool {
-	if m.Type != pb.MsgHeartbeat || len(m.Context) > 0 || r.idle < quietAfter {
+	if m.Type != pb.MsgHeartbeat || len(m.Context) > 0 || !r.quiescence.isIdle() {
 		return false
 	}
 

@@ -61,18 +61,18 @@ func (e *Engine) DiskStalled(stalled bool) {
 
 // BrokerStalled reports that another broker is down because of its disk. Its leaders and notices are ignored until BrokerUp.
 func (e *Engine) BrokerStalled(n kafkaproto.NodeID) {
-	e.quiet.mu.Lock()
-	defer e.quiet.mu.Unlock()
-	if e.quiet.stalled == nil {
-		e.quiet.stalled = make(map[kafkaproto.NodeID]bool)
+	e.brokers.mu.Lock()
+	defer e.brokers.mu.Unlock()
+	if e.brokers.stalled == nil {
+		e.brokers.stalled = make(map[kafkaproto.NodeID]bool)
 	}
-	e.quiet.stalled[n] = true
+	e.brokers.stalled[n] = true
 }
 
 func (e *Engine) isStalled(n kafkaproto.NodeID) bool {
-	e.quiet.mu.Lock()
-	defer e.quiet.mu.Unlock()
-	return e.quiet.stalled[n]
+	e.brokers.mu.Lock()
+	defer e.brokers.mu.Unlock()
+	return e.brokers.stalled[n]
 }
 
 // delaysElection reports whether a message keeps its receiver waiting for the sender. A broker whose disk is stalled

@@ -103,7 +103,8 @@ type Engine struct {
 	stopping     atomic.Pointer[[]kafkaproto.NodeID]
 	managed      managedPeers
 	sched        schedule
-	quiet        quiet
+	ticking      tickingGroups
+	brokers      brokers
 	turns        turns
 	distances    distances
 	windows      windows
@@ -359,7 +360,7 @@ func (e *Engine) toSolo(p *Partition, r *replicated) error {
 	}
 	r.dead = errSolo
 	r.refuseAsked(&after)
-	e.rest(r)
+	r.stopTicks()
 	if err := e.store.StartSolo(p.log); err != nil {
 		return fmt.Errorf("lead %s: %w", p.tp, err)
 	}
@@ -389,7 +390,7 @@ func (e *Engine) replicate(p *Partition, s *Spec) error {
 func (e *Engine) begin(r *replicated, s *Spec) {
 	first := s.Replicas[0].ID == r.self
 	r.do(func(g *group.Group) { // which is not called when the partition was deleted meanwhile
-		e.activate(r)
+		r.resume()
 		conf := g.Conf()
 		if g.Role().Leader == 0 && (first || len(conf.Voters) == 1 && conf.Voters[0] == r.self) {
 			_ = g.Campaign()
@@ -398,6 +399,14 @@ func (e *Engine) begin(r *replicated, s *Spec) {
 }
 
 var errShut = fmt.Errorf("engine is closed: %w", kerr.NotLeaderForPartition)
+
+func (e *Engine) group(id kafkaproto.PartitionID) *replicated {
+	p := e.ByID(id)
+	if p == nil {
+		return nil
+	}
+	return p.rep.Load()
+}
 
 // Get finds a partition by its topic's name; nil when this broker does not lead it. It never returns the
 // metadata log, because the name may come from a client.

@@ -125,7 +125,7 @@ func (r *replicated) stepFailover(after *after) {
 		r.leadAlone()
 	case peer == 0:
 	case f.pending || r.ticks < f.retryAt:
-		r.idle = 0
+		r.quiescence.prolong()
 	case failed && ready && !r.e.isStopping(r.e.self):
 		r.requestEligible([]uint64{r.self}, f.Barrier, &grant{f.Barrier, r.g.ConfWrites()}, after)
 	case !failed && r.g.Role().Ready && !r.bothEligible():
@@ -172,7 +172,7 @@ func (r *replicated) leadAlone() {
 		r.change(pb.ConfChangeSingle{Type: pb.ConfChangeAddLearnerNode, NodeID: peer})
 	}
 	if peer != 0 {
-		r.idle = 0
+		r.quiescence.prolong()
 	}
 }
 
@@ -185,7 +185,7 @@ func (r *replicated) bothEligible() bool {
 // restoreEligible commits a barrier on both voters and then reports them to the controller.
 func (r *replicated) restoreEligible(peer uint64, after *after) {
 	f, term := &r.failover, r.g.Role().Term
-	r.idle = 0
+	r.quiescence.prolong()
 	switch b := f.barrier; {
 	case r.changeAt > r.g.Commit() || len(r.p.log.RaftStorage().ConfEntries(r.g.ConfIndex())) > 0:
 	case b.version != f.Version || b.term != term || b.index != r.g.ConfIndex():
@@ -204,7 +204,8 @@ func (r *replicated) requestEligible(replicas []uint64, barrier uint64, onCommit
 	if r.e.onEligible == nil {
 		return
 	}
-	f.pending, r.idle = true, 0
+	f.pending = true
+	r.quiescence.prolong()
 	change := EligibleChange{Partition: r.p.id, Version: f.Version, Eligible: replicas, Barrier: barrier}
 	change.Done = func(committed bool) {
 		r.do(func(*group.Group) {

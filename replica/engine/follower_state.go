@@ -28,7 +28,7 @@ type followerLag struct {
 	heardAt  int    // the tick at which it was last active, to within an election timeout
 	goal     logEnd // the log end that it is to reach next
 	evidence *evidence
-	// confirmed is the commit index that it has reported, or 0 if it is not quiescent (quiescence.go).
+	// confirmed is the commit index that it has reported, or 0 if it is not quiescent (quiesce.go).
 	confirmed uint64
 }
 

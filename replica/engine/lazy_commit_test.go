@@ -59,7 +59,9 @@ func TestLeaderOwesCommitBeforeQuiescence(t *testing.T) {
 			mustCommit(t, p, "value")
 			synctest.Wait()
 			r.mu.Lock()
-			r.idle = quietAfter
+			for range quietAfter {
+				r.quiescence.tick()
+			}
 			r.mu.Unlock()
 			time.Sleep(5 * tickEvery)
 			synctest.Wait()

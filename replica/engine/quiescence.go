@@ -1,144 +1,105 @@
 package engine
 
-import (
-	"slices"
+// quietAfter is how many ticks without an event a group gets before it may become quiescent.
+const quietAfter = 10
 
-	pb "go.etcd.io/raft/v3/raftpb"
+// activity is the state of a group's quiescence.
+type activity uint8
 
-	"github.com/sluicelog/sluice/replica/group"
+const (
+	// awake has had an event within quietAfter ticks.
+	awake activity = iota
+	// settling has not, and gets ticks only until it has no pending work.
+	settling
+	// quiescent gets no ticks and sends no heartbeats. The liveness of whole brokers replaces them (E8).
+	quiescent
+	// waking is quiescent, but a step of the current round needs ticks. It never outlasts the round.
+	waking
+	// stopped is out of use, permanently.
+	stopped
 )
 
-// A write does not end quiescence. The follower appends without ticks, because the leader table shows that its leader
-// lives (E8). The leader gets ticks only until every follower has confirmed the write:
+// quiescence decides whether a group gets ticks. It is a pure state machine, which quiesce.go drives under the group's
+// lock. Only its methods change it.
 //
-//	leader    append ──► acknowledgements ──► commit index, in the next append or heartbeat ──► confirmations ──► no ticks
-//	follower  no ticks at any time; each response carries its commit index
+//	           tick, quietAfter times               rest
+//	awake ──────────────────────────► settling ──────────► quiescent
+//	  ▲ ▲                              │   ▲                │  │  │
+//	  │ └────── disturb, prolong ──────┘   └──── resume ────┘  │  │ prolong
+//	  ├──────── disturb ───────────────────────────────────────┘  ▼
+//	  └──────── disturb, resume ─────────────────────────────── waking
 //
-// Raft's heartbeats therefore run for as long as an append, a response or the commit index may have been lost.
-//
-// Raft ignores the Commit field of responses. It is zero if the follower has ticks, or runs a release before 0.9. Such a
-// follower campaigns unless it receives heartbeats, so its leader sends them for quietAfter ticks after each write.
-// Any other event, such as a vote, a rejection or a call, also gives the group that many ticks.
-
-// quiescence decides whether a group gets ticks. The group's lock guards it.
+// Every state leads to stopped.
 type quiescence struct {
-	idle    int  // ticks since the last event that needs Raft's heartbeats
-	resting bool // the group gets no ticks
+	state activity
 	// followersRest is true if, at this leader's last tick, every follower had reported that it is quiescent.
 	followersRest bool
+	idle          int // ticks since the last event that needs Raft's heartbeats
 }
 
-// noteEvents gives the group the ticks that the events of a round need. It runs before Raft sees them.
-func (r *replicated) noteEvents(in *inbox) {
-	writes, news := len(in.proposals) > 0, len(in.calls) > 0
-	for i := range in.msgs {
-		switch m := &in.msgs[i].Raft; {
-		case r.noteConfirmation(m):
-			news = true
-		case isWrite(m):
-			writes = true
-		case m.Type != pb.MsgHeartbeat && m.Type != pb.MsgHeartbeatResp:
-			news = true
-		}
-	}
+func (q *quiescence) hasTicks() bool { return q.state == awake || q.state == settling }
 
-	switch {
-	case news || writes && r.writesNeedHeartbeats():
-		r.disturb()
-	case !r.resting:
-	case len(in.questions) > 0: // the group rests again once they are answered
-		r.rouse()
-	case writes && r.g.Role().Leading:
-		r.e.activate(r)
+// isIdle reports whether the last event is at least quietAfter ticks old.
+func (q *quiescence) isIdle() bool { return q.state == settling || q.state == quiescent }
+
+// everyTicks is true at every nth tick after the last event. It paces a retry that any event postpones.
+func (q *quiescence) everyTicks(n int) bool { return q.idle%n == 0 }
+
+// mustWake reports whether a round that is about to end must disturb the group. unusual describes its output.
+func (q *quiescence) mustWake(unusual bool) bool {
+	return q.state == waking || (q.state == quiescent && unusual)
+}
+
+// tick counts a tick. One that was already queued may reach a quiescent group.
+func (q *quiescence) tick() {
+	q.idle++
+	if q.state == awake && q.idle >= quietAfter {
+		q.state = settling
 	}
 }
 
-// isWrite reports whether a message is a step of a write that succeeds and leaves the configuration as it is.
-func isWrite(m *pb.Message) bool {
-	if m.Type == pb.MsgAppResp {
-		return !m.Reject
-	}
-	return m.Type == pb.MsgApp && !slices.ContainsFunc(m.Entries, func(e pb.Entry) bool { return e.Type != pb.EntryNormal })
-}
+// noteFollowers records, at a tick, whether this replica leads and all its followers are quiescent.
+func (q *quiescence) noteFollowers(rest bool) { q.followersRest = rest }
 
-// writesNeedHeartbeats reports whether a write restarts the count of idle ticks. In a managed group it always does.
-func (r *replicated) writesNeedHeartbeats() bool {
-	role := r.g.Role()
-	if r.managed || role.Leader == 0 || !r.g.ConfDurable() { // only a tick repeats a failed write of the configuration
-		return true
-	}
-
-	// makeWay needs an active successor, and after a quorum check none is until the next heartbeat.
-	return role.Leading && (!r.followersRest || r.e.Full())
-}
-
-// disturb gives the group at least quietAfter ticks.
-func (r *replicated) disturb() {
-	if r.resting || r.idle >= quietAfter {
-		r.rouse()
-	}
-	r.idle = 0
-	r.followersRest = false
-}
-
-// noteOutput disturbs a group in which a write had more than its usual effect. It runs before the output is sent.
-func (r *replicated) noteOutput(out *group.Output) {
-	unusual := out.RoleChanged || out.Conf != nil || r.g.Blocked() != nil || r.idle < quietAfter
-	if r.resting && unusual && r.dead == nil {
-		r.disturb()
-	}
-}
-
-func isConfirmation(m *pb.Message) bool {
-	return (m.Type == pb.MsgAppResp || m.Type == pb.MsgHeartbeatResp) && !m.Reject
-}
-
-// confirm adds the commit index to a response of a quiescent follower.
-func (r *replicated) confirm(m *pb.Message) {
-	if r.resting && !r.managed && isConfirmation(m) {
-		m.Commit = r.g.Commit()
-	}
-}
-
-// noteConfirmation records the commit index in a follower's response. It reports whether the follower has ceased to be
-// quiescent.
-func (r *replicated) noteConfirmation(m *pb.Message) (woke bool) {
-	if role := r.g.Role(); !isConfirmation(m) || !role.Leading || m.Term != role.Term {
-		return false
-	}
-	at, known := r.followers.search(m.From)
-	if !known {
+// disturb records an event. It reports whether the group may have been without ticks since the previous one.
+func (q *quiescence) disturb() (rested bool) {
+	if q.state == stopped {
 		return false
 	}
 
-	f := r.followers[at]
-	if m.Commit > 0 {
-		f.confirmed = max(f.confirmed, m.Commit)
-		return false
-	}
-	woke = f.confirmed > 0
-	f.confirmed = 0
-	return woke
+	rested = q.state != awake
+	*q = quiescence{state: awake}
+	return rested
 }
 
-// tickQuiescence ends the group's ticks if it needs none. It is the last step of a tick.
-func (r *replicated) tickQuiescence() {
-	leading := r.g.Role().Leading
-	r.followersRest = leading
-	if leading {
-		r.g.Progress(func(id uint64, _ group.Progress) {
-			r.followersRest = r.followersRest && (id == r.self || r.followers.get(id).confirmed > 0)
-		})
-	}
-
-	if r.mayRest() {
-		r.commits.reset(r.commits[0]) // the history counts ticks, and none passes until the next write
-		r.e.rest(r)
+// prolong requests quietAfter more ticks for work that later ticks continue. It gives Raft no input, so any step of a
+// round may call it.
+func (q *quiescence) prolong() {
+	q.idle = 0
+	switch q.state {
+	case settling:
+		q.state = awake
+	case quiescent:
+		q.state = waking
 	}
 }
 
-// awaitsConfirmation reports whether a quiescent follower may lack a commit index.
-func (r *replicated) awaitsConfirmation(id, commit uint64) bool {
-	confirmed := r.followers.get(id).confirmed
-	return confirmed > 0 && confirmed < commit
+// resume restores the ticks without counting an event, as a leader needs for a write. It reports false after stop.
+func (q *quiescence) resume() bool {
+	switch q.state {
+	case quiescent:
+		q.state = settling
+	case waking:
+		q.state = awake
+	}
+	return q.state != stopped
 }
+
+// rest ends the ticks of an idle group that has no pending work.
+func (q *quiescence) rest() {
+	if q.state == settling {
+		q.state = quiescent
+	}
+}
+
+func (q *quiescence) stop() { q.state = stopped }

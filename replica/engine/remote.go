@@ -44,7 +44,8 @@ func (r *replicated) proposeRemote(q question, after *after) {
 		after.add(func() { q.fn(err) })
 		return
 	}
-	r.pointer, r.idle = &q, 0
+	r.pointer = &q
+	r.quiescence.prolong()
 }
 
 // settleRemote completes the proposed pointer once it is applied. It runs after each flush.

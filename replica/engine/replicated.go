@@ -96,8 +96,8 @@ type replicated struct {
 	failover  failover
 	followers followerStates
 	spare     inbox // what a round took
-	quiescence
 
+	quiescence quiescence
 	placeEpoch kafkaproto.LeaderEpoch // of a managed group: the term that target is for
 	asked      []question             // of Confirm, by id
 	askedID    uint64                 // of the last round of them
@@ -261,7 +261,7 @@ func (r *replicated) drop() {
 		s.proposals[i] = nil
 	}
 	clear(s.calls)
-	if !r.resting {
+	if r.quiescence.hasTicks() {
 		return
 	}
 	// A group that rests keeps no room for events: there are thousands of its kind.
@@ -435,16 +435,19 @@ func (r *replicated) first() bool {
 // blockedRetry is how many ticks lie between two tries of a write that failed.
 const blockedRetry = 5
 
+// campaignRetry is how many ticks without an event the preferred leader waits before it campaigns again.
+const campaignRetry = 2
+
 // ticked is one tick of the group, with what the leader looks after.
 func (r *replicated) ticked(after *after) {
-	r.idle++
+	r.quiescence.tick()
 	r.ticks++
 	r.vouch()
 	r.g.Tick()
 	// The preferred leader does not wait for the election timeout: the others may have opened the
 	// partition after it asked them first. Once it has asked for votes it waits for them as others do: to ask
 	// anew would void those that a slow disk holds up.
-	if r.g.Role().Leader == 0 && !r.g.Standing() && r.idle%2 == 0 && r.first() && !r.g.Electing() {
+	if r.g.Role().Leader == 0 && !r.g.Standing() && r.quiescence.everyTicks(campaignRetry) && r.first() && !r.g.Electing() {
 		_ = r.g.Campaign()
 	}
 	r.standAgain()
@@ -454,7 +457,7 @@ func (r *replicated) ticked(after *after) {
 		if r.g.RetryBlocked(); r.g.Blocked() != nil {
 			r.reportShortage()
 		} else {
-			r.idle = 0 // stepFailover must see the group unblocked before it rests
+			r.quiescence.prolong() // stepFailover must see the group unblocked before it rests
 		}
 	}
 	if r.g.Role().Leading {
@@ -480,7 +483,7 @@ func (r *replicated) end(err error) {
 	r.mu.Lock()
 	var after after
 	r.dead = err
-	r.e.rest(r)
+	r.stopTicks()
 	r.lead.Store(&Leadership{Leader: noNode, Epoch: r.lead.Load().Epoch})
 	r.refuseAsked(&after)
 	r.debt.settle(&r.e.credit, 0, true)

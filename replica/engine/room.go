@@ -11,13 +11,13 @@ func (e *Engine) Full() bool { return e.store.LowOnSpace() }
 
 // BrokerFull tells the same of another broker.
 func (e *Engine) BrokerFull(n kafkaproto.NodeID, full bool) {
-	e.quiet.mu.Lock()
-	if e.quiet.full == nil {
-		e.quiet.full = make(map[kafkaproto.NodeID]bool)
+	e.brokers.mu.Lock()
+	if e.brokers.full == nil {
+		e.brokers.full = make(map[kafkaproto.NodeID]bool)
 	}
-	freed := e.quiet.full[n] && !full
-	e.quiet.full[n] = full
-	e.quiet.mu.Unlock()
+	freed := e.brokers.full[n] && !full
+	e.brokers.full[n] = full
+	e.brokers.mu.Unlock()
 
 	if freed {
 		e.wakeRanked(n)
@@ -25,9 +25,9 @@ func (e *Engine) BrokerFull(n kafkaproto.NodeID, full bool) {
 }
 
 func (e *Engine) isFull(n kafkaproto.NodeID) bool {
-	e.quiet.mu.Lock()
-	defer e.quiet.mu.Unlock()
-	return e.quiet.full[n]
+	e.brokers.mu.Lock()
+	defer e.brokers.mu.Unlock()
+	return e.brokers.full[n]
 }
 
 // hasRoom tells whether a broker can write this group's records.

@@ -32,7 +32,7 @@ type schedule struct {
 	postponed *postponed
 	workers   sync.WaitGroup
 	ticker    clock.Timer
-	aligned   bool // the last tick was aligned; guarded by Engine.quiet.mu
+	aligned   bool // the last tick was aligned; guarded by mu
 }
 
 // startWorkers starts the goroutines that run groups, and the ticks; with manual neither: Run and Tick
@@ -54,16 +54,16 @@ func (e *Engine) ticked() {
 	e.Tick()
 	// Only an idle engine aligns its ticks: brokers that tick in step would split votes more often.
 	wait := tickEvery
-	e.quiet.mu.Lock()
-	if len(e.quiet.active) == 0 {
+	idle := e.Active() == 0
+
+	e.sched.mu.Lock()
+	defer e.sched.mu.Unlock()
+	if idle {
 		wait = clock.UntilTick(e.clock.Now(), tickEvery)
 	} else if e.sched.aligned {
 		wait += rand.N(tickEvery / 2)
 	}
-	e.sched.aligned = len(e.quiet.active) == 0
-	e.quiet.mu.Unlock()
-	e.sched.mu.Lock()
-	defer e.sched.mu.Unlock()
+	e.sched.aligned = idle
 	if !e.sched.stopped {
 		e.sched.ticker.Reset(wait)
 	}
@@ -73,12 +73,7 @@ func (e *Engine) ticked() {
 func (e *Engine) Tick() {
 	e.tickTurns()
 	e.windows.tick()
-	e.quiet.mu.Lock()
-	active := make([]*replicated, 0, len(e.quiet.active))
-	for r := range e.quiet.active {
-		active = append(active, r)
-	}
-	e.quiet.mu.Unlock()
+	active := e.ticking.list()
 	if e.sched.manual {
 		slices.SortFunc(active, func(a, b *replicated) int { return byName(a.p.tp, b.p.tp) })
 	}

@@ -81,13 +81,13 @@ func (ws *windows) tick() {
 // windowLimit returns the size of the window to a broker, for which every other one may lead partitions too.
 func (e *Engine) windowLimit(n kafkaproto.NodeID) int64 {
 	leaders := int64(1)
-	e.quiet.mu.Lock()
-	for other, up := range e.quiet.up {
+	e.brokers.mu.Lock()
+	for other, up := range e.brokers.up {
 		if up && other != n && other != e.self {
 			leaders++
 		}
 	}
-	e.quiet.mu.Unlock()
+	e.brokers.mu.Unlock()
 
 	onTheWire := int64(e.distances.of(n).Seconds() * windowRate)
 	return max((sharedWindow+onTheWire)/leaders, minWindow)
