@@ -104,6 +104,7 @@ func (c *checker) look() {
 			if ep == nil || ep.Offline() != nil {
 				continue
 			}
+			c.quiescence(b, p, ep)
 			hw, was := ep.HighWatermark(), b.shown[p.id]
 			if hw < was {
 				c.w.fail("watermark", "%s on %d goes back from %d to %d", p.tp, b.node, was, hw)

@@ -67,7 +67,7 @@
 //	discard       a replica is discarded only if its records are uploaded or deleted, and a majority has them without it
 //	heals         within 30 s of the last fault, no broker is fenced, and all partitions have leaders and equal replicas
 //	roles         a dedicated controller has no replica, and after healing only controllers vote on the metadata
-//	quiet         Raft groups without writes become quiescent, and a write wakes them
+//	quiet         Raft groups without writes become quiescent, but none with pending work, and a write wakes them
 //	rebuilt       after a final power loss of all brokers, each recovers all that it had
 //
 // # Repeating a run
