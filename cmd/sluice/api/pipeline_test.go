@@ -3,6 +3,7 @@ package api
 import (
 	"io"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,10 +143,12 @@ func TestOnlyALastingFullPipelineIsReported(t *testing.T) {
 	}
 }
 
-// Produce requests pass the order without its lock, and must still hold back a read and wait for one.
+// Produce requests hold back a read and wait for one, while other goroutines respond.
 func TestProduceRequestsKeepTheirPlaceInTheOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var o requestOrder
+		var writes atomic.Int32
+		write := footprint{ordering: writesPartitions, counted: true}
 		read := footprint{ordering: readsPartitions, counted: true, key: 2}
 		mustBegin := func(f footprint) {
 			for turn := o.begin(f); turn != nil; turn = o.begin(f) {
@@ -155,22 +158,26 @@ func TestProduceRequestsKeepTheirPlaceInTheOrder(t *testing.T) {
 
 		for range 1000 {
 			for range 3 {
-				mustBegin(plainProduce)
-				go o.end(plainProduce)
+				mustBegin(write)
+				writes.Add(1)
+				go func() {
+					writes.Add(-1)
+					o.end(write)
+				}()
 			}
 			mustBegin(read)
-			if n := o.produces.Load(); n != 0 {
+			if n := writes.Load(); n != 0 {
 				t.Fatalf("a read has overtaken %d writes", n)
 			}
-			if o.begin(plainProduce) == nil {
+			if o.begin(write) == nil {
 				t.Fatal("a write has overtaken a read")
 			}
 			go o.end(read)
 		}
 
 		synctest.Wait()
-		if o.mixed.Load() {
-			t.Error("later writes would still take the lock")
+		if len(o.unanswered) > 0 || o.turn != nil {
+			t.Errorf("after all responses, the order holds %v and the turn %v", o.unanswered, o.turn)
 		}
 	})
 }

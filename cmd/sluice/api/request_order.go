@@ -3,9 +3,6 @@ package api
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
@@ -83,19 +80,11 @@ func (f footprint) follows(earlier footprint) bool {
 // requestOrder makes a connection's requests take effect in the order sent. Responses leave in that order anyway, so a wait
 // delays a response only by the request's own work.
 type requestOrder struct {
-	// A connection that has only plainProduce requests takes no lock. The reader sets mixed before it reads produces, and a
-	// response lowers produces before it reads mixed, so one of them sees the other.
-	produces atomic.Int32 // unanswered
-	mixed    atomic.Bool  // another request is unanswered or held back
-
 	mu         sync.Mutex
 	unanswered []footprintCount
 	next       footprint // of the request that the reader holds back
 	turn       *outcome  // is set when next may go on; nil unless the reader waits
 }
-
-// plainProduce is the footprint of a Produce request outside a transaction.
-var plainProduce = footprint{ordering: writesPartitions, counted: true, key: int16(kmsg.Produce)}
 
 // footprintCount lets a deep pipeline of equal requests cost one comparison.
 type footprintCount struct {
@@ -128,24 +117,15 @@ func (o *requestOrder) admit(r *Request) bool {
 
 // begin counts a request as unanswered, or returns what it must wait for first.
 func (o *requestOrder) begin(f footprint) *outcome {
-	if f == plainProduce && !o.mixed.Load() { // Only the reader sets it.
-		o.produces.Add(1)
-		return nil
-	}
-
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.mixed.Store(true)
-	defer o.updateMixed()
 	if o.holdsBack(f) {
 		o.next = f
 		o.turn = newOutcome()
 		return o.turn
 	}
 
-	if f == plainProduce {
-		o.produces.Add(1)
-	} else if i := o.index(f); i >= 0 {
+	if i := o.index(f); i >= 0 {
 		o.unanswered[i].n++
 	} else if f.counted {
 		o.unanswered = append(o.unanswered, footprintCount{footprint: f, n: 1})
@@ -155,34 +135,22 @@ func (o *requestOrder) begin(f footprint) *outcome {
 
 // end is called with the response to a request that begin has counted.
 func (o *requestOrder) end(f footprint) {
-	if f == plainProduce && (o.produces.Add(-1) > 0 || !o.mixed.Load()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	i := o.index(f)
+	o.unanswered[i].n--
+	if o.unanswered[i].n > 0 {
 		return
 	}
 
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if f != plainProduce {
-		i := o.index(f)
-		o.unanswered[i].n--
-		if o.unanswered[i].n > 0 {
-			return
-		}
-		o.unanswered = slices.Delete(o.unanswered, i, i+1)
-	}
-
+	o.unanswered = slices.Delete(o.unanswered, i, i+1)
 	if o.turn != nil && !o.holdsBack(o.next) {
 		o.turn.set(nil)
 		o.turn = nil
 	}
-	o.updateMixed()
 }
 
-func (o *requestOrder) updateMixed() { o.mixed.Store(len(o.unanswered) > 0 || o.turn != nil) }
-
 func (o *requestOrder) holdsBack(f footprint) bool {
-	if o.produces.Load() > 0 && f.follows(plainProduce) {
-		return true
-	}
 	return slices.ContainsFunc(o.unanswered, func(c footprintCount) bool { return f.follows(c.footprint) })
 }
 
