@@ -260,7 +260,7 @@ func (op *produceOp) nameLeader(rp *kmsg.ProduceResponseTopicPartition, t *Topic
 	if op.r.Version < 10 {
 		return
 	}
-	if lead := op.b.currentLeader(t, rp.Partition, err, op.r.Version >= presumeFromProduce); lead != nil {
+	if lead := op.b.currentLeader(op.r.referralClient(), t, rp.Partition, err); lead != nil {
 		rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = int32(lead.node), int32(lead.epoch)
 	}
 }

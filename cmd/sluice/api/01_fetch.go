@@ -271,7 +271,7 @@ func (op *fetchOp) readOne(res *fetchResult, t *Topic, err error, left int, firs
 		err = op.refer(res, t, op.readPartition(res, t, left, first))
 	}
 	if op.r.Version >= 16 && err != nil {
-		res.leader = op.b.currentLeader(t, res.part.partition, err, op.r.Version >= presumeFromFetch)
+		res.leader = op.b.currentLeader(op.r.referralClient(), t, res.part.partition, err)
 	}
 	if t != nil && errors.Is(err, kerr.NotLeaderForPartition) && !op.asBroker() &&
 		op.b.electing(t.PartitionID(res.part.partition)) {

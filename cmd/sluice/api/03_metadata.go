@@ -2,7 +2,6 @@ package api
 
 import (
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,7 +31,7 @@ func (b *Broker) metadata(r *Request) {
 	}
 	missing := slices.DeleteFunc(b.missingTopics(r, req), func(name string) bool { return name == meta.SchemasTopic || !r.mayAutoCreate(name) })
 	if len(missing) == 0 {
-		b.answerMetadata(r, req, nil, electionLook)
+		b.answerMetadata(r, req, nil, 0)
 		return
 	}
 	cmd := meta.CreateTopics{}
@@ -58,28 +57,8 @@ func (b *Broker) metadata(r *Request) {
 				}
 			}
 		}
-		b.answerMetadata(r, req, failed, electionLook)
+		b.answerMetadata(r, req, failed, 0)
 	})
-}
-
-// answerMetadata answers, unless a leader is being elected: then it looks again, ever more seldom and not for long.
-func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed map[string]error, pause time.Duration) {
-	resp := b.metadataAnswer(r, req, failed)
-	if b.referMetadata(r, req, resp) {
-		return
-	}
-
-	b.nameLikely(resp, false)
-	switch {
-	case !b.unsettled(resp) && !b.namesReconnecting(resp):
-	case pause <= electionHeld: // so far it waited for pause less a look
-		b.Clock.AfterFunc(pause, func() { b.answerMetadata(r, req, failed, 2*pause) })
-		return
-	default:
-		b.nameLikely(resp, true)
-	}
-	b.tagReplicas(req, resp)
-	r.Respond(resp)
 }
 
 // missingTopics lists the named topics to be created: only when the broker and the request allow

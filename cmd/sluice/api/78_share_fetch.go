@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -15,7 +16,7 @@ import (
 func (b *Broker) shareFetch(r *Request) {
 	req := r.Body.(*kmsg.ShareFetchRequest)
 	b.Shares.FetchFor(r.Conn.Context(), r.limitedUser(), r.Conn.ID(), req, r.shareCheck(req.GroupID), func(result *share.FetchResult) {
-		resp, leaders := result.Response, shareLeaders{b: b}
+		resp, leaders := result.Response, shareLeaders{b: b, client: r.referralClient()}
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
 				p := &t.Partitions[i]
@@ -44,8 +45,9 @@ func (b *Broker) shareFetch(r *Request) {
 
 // shareLeaders collects the leaders to which a response redirects the client (KIP-951).
 type shareLeaders struct {
-	b     *Broker
-	named []int32
+	b      *Broker
+	client referral.Client
+	named  []int32
 }
 
 // hint returns the CurrentLeader of a partition with the given error codes. As in Kafka, it is zero unless this
@@ -54,8 +56,7 @@ func (l *shareLeaders) hint(topic kafkaproto.TopicID, partition int32, codes ...
 	for _, code := range codes {
 		if err := kerr.ErrorForCode(code); errors.Is(err, kerr.NotLeaderForPartition) {
 			t, _ := l.b.topic("", topic, true) // currentLeader accepts nil
-			// The Java share consumer never accepts a second leader for one epoch, so it gets no guess.
-			leader := l.b.currentLeader(t, partition, err, false)
+			leader := l.b.currentLeader(l.client, t, partition, err)
 			if leader == nil {
 				return -1, -1
 			}

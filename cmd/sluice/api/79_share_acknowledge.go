@@ -6,7 +6,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func (b *Broker) shareAcknowledge(r *Request) {
 	req := r.Body.(*kmsg.ShareAcknowledgeRequest)
 	b.Shares.Acknowledge(req, r.shareCheck(req.GroupID), func(resp *kmsg.ShareAcknowledgeResponse) {
-		leaders := shareLeaders{b: b}
+		leaders := shareLeaders{b: b, client: r.referralClient()}
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
 				p := &t.Partitions[i]

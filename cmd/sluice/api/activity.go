@@ -14,7 +14,7 @@ type activity struct {
 	requests, throttledMs               atomic.Int64
 	awaitedFetchQuota                   atomic.Bool // the last fetch response was throttled
 	throttles                           throttleHistory
-	referral                            referral
+	referral                            referredConn
 }
 
 func (a *activity) record(r *Request) {

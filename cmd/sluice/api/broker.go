@@ -140,7 +140,7 @@ func (b *Broker) Start() {
 // Opened is called for each new connection.
 func (b *Broker) Opened(c *server.Conn) {
 	info := &ClientInfo{}
-	info.activity.referral.openedIsolated = b.isolated()
+	info.activity.referral.state.OpenedIsolated = b.isolated()
 	c.SetUser(info)
 	b.conns.Store(info, nil)
 	b.openLogin(c, &info.login)

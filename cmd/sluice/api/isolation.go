@@ -5,12 +5,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// This file decides whether a broker knows the present state of a partition. One that does not refers its clients to the
-// other brokers, in the files refer_*.go. It cannot tell its own isolation from their death, so it keeps serving all that
-// it has. docs/contributing/isolation.md gives the reasons.
+// This file gathers the facts from which package referral decides what a client is told. The files refer_*.go carry its
+// decisions out.
 
 // followerPatience is how long a follower serves caught-up consumers while it is not current. An election takes less.
 const followerPatience = 2 * time.Second
@@ -45,23 +47,29 @@ func (b *Broker) replicasOf(id kafkaproto.PartitionID) []kafkaproto.NodeID {
 	return t.Partitions[id.Partition].Nodes()
 }
 
-// unheard returns the replicas of a partition on brokers that this broker does not hear.
-func (b *Broker) unheard(id kafkaproto.PartitionID) []kafkaproto.NodeID {
-	return slices.DeleteFunc(slices.Clone(b.replicasOf(id)), b.hears)
+// partitionFacts returns what this broker knows about a partition.
+func (b *Broker) partitionFacts(id kafkaproto.PartitionID) referral.Partition {
+	p := referral.Partition{Self: b.NodeID, Isolated: b.isolated(), Stopping: b.stopping()}
+	p.Last, p.Led = b.knownLeader(id)
+	p.LastUp = b.up(p.Last.Node)
+	p.LosesVotes = p.Isolated && b.losesLeadership(id)
+
+	img, here := b.Controller.Image(), b.Engine.ByID(id)
+	for _, node := range b.replicasOf(id) {
+		registered := img.Node(node)
+		p.Replicas = append(p.Replicas, referral.Replica{
+			Node:    node,
+			Heard:   b.hears(node),
+			Offline: b.replicaOffline(node, here),
+			Fenced:  registered == nil || registered.Fenced,
+		})
+	}
+	return p
 }
 
 // cutOffFrom reports whether a partition may have a leader of which this broker cannot learn.
 func (b *Broker) cutOffFrom(id kafkaproto.PartitionID) bool {
-	if !b.isolated() {
-		return false
-	}
-
-	if _, known := b.knownLeader(id); known {
-		return b.losesLeadership(id)
-	}
-
-	unheard := len(b.unheard(id))
-	return unheard > 0 && 2*unheard >= len(b.replicasOf(id)) // One of two replicas can continue alone.
+	return b.isolated() && b.partitionFacts(id).CutOff()
 }
 
 // losesLeadership reports whether this broker leads a partition, but is about to step down for lack of a majority.
@@ -88,9 +96,9 @@ const (
 // followerStanding judges this broker's replica of a partition that it does not lead.
 func (b *Broker) followerStanding(id kafkaproto.PartitionID) standing {
 	lead, known := b.knownLeader(id)
-	inSync := lead.InSync == nil || slices.Contains(lead.InSync, b.NodeID)
+	p := referral.Partition{Self: b.NodeID, Last: lead, Led: known} // Every idle fetch asks, so the replicas are left out.
 	switch {
-	case known && inSync && b.receivesFrom(lead.Node):
+	case p.Follows() && b.receivesFrom(lead.Node):
 		b.referrals.unfollowed.forget(id)
 		return current
 	case b.cutOffFrom(id):
@@ -108,51 +116,24 @@ func (b *Broker) receivesFrom(leader kafkaproto.NodeID) bool {
 	return (!ok || links.Direct(leader)) && !b.Engine.Full()
 }
 
-// The first versions that get a presumed successor. librdkafka 2.6 uses the ones before, and never accepts a second leader
-// for one epoch, so a wrong guess would stall it until another election.
-const (
-	presumeFromProduce = 11
-	presumeFromFetch   = 17
-)
-
-// presumedSuccessor returns a hint for a partition that this broker led until it was cut off, or else nil. Any next leader
-// has at least that epoch. A broker that is named wrongly rejects the client, which then asks for metadata.
-func (b *Broker) presumedSuccessor(id kafkaproto.PartitionID) *leaderHint {
-	last, _ := b.knownLeader(id)
-	if last.Term == 0 || last.Node != b.NodeID || !b.cutOffFrom(id) {
-		return nil
-	}
-
-	for _, node := range b.unheard(id) {
-		if n := b.Controller.Image().Node(node); n != nil && !n.Fenced {
-			return &leaderHint{node: node, epoch: last.Term + 1}
-		}
-	}
-	return nil
+// referralClient returns what the request's version implies about its sender.
+func (r *Request) referralClient() referral.Client {
+	return referral.ClientOf(kmsg.Key(r.Key), r.Version)
 }
 
-// presumedLeaders returns the brokers that may lead a partition from which this broker is cut off, the most likely first:
-// the last known leader, and then the replicas in the order in which they campaign.
-func (b *Broker) presumedLeaders(id kafkaproto.PartitionID, listed []brokerAddress) []brokerAddress {
-	last, _ := b.knownLeader(id)
-
-	var all []brokerAddress
-	for _, node := range b.unheard(id) {
-		at := slices.IndexFunc(listed, func(a brokerAddress) bool { return a.id == int32(node) })
-		switch {
-		case at < 0:
-		case node == last.Node && last.Term > 0:
-			all = slices.Insert(all, 0, listed[at])
-		default:
-			all = append(all, listed[at])
-		}
+func idsOf(brokers []brokerAddress) []kafkaproto.NodeID {
+	ids := make([]kafkaproto.NodeID, len(brokers))
+	for i, a := range brokers {
+		ids[i] = kafkaproto.NodeID(a.id)
 	}
-	return all
+	return ids
 }
 
 // referrals is what a broker remembers in order to refer clients.
 type referrals struct {
 	unfollowed leaderless // since when each follower has not been current
-	searches   coordinatorSearches
-	takeovers  sync.Map // the partitions whose leadership this broker is requesting
+	takeovers  sync.Map   // the partitions whose leadership this broker is requesting
+
+	mu       sync.Mutex
+	searches referral.Searches
 }

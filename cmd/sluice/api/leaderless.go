@@ -2,12 +2,8 @@ package api
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -18,9 +14,6 @@ import (
 const (
 	// electionLook lies between two looks for a leader.
 	electionLook = 10 * time.Millisecond
-	// electionHeld is how long an answer about many partitions waits for the last of them: who asks may need
-	// another one, which has its leader already. It need not follow the distance, because the answer then names the likely leader.
-	electionHeld = 150 * time.Millisecond
 	// electionPatience is how long a request for one partition waits for its leader: clients may give up after a
 	// second, and lose more time by that than by another question.
 	electionPatience = 400 * time.Millisecond
@@ -99,49 +92,4 @@ func (b *Broker) electing(id kafkaproto.PartitionID) bool {
 		return false
 	}
 	return b.leaderless.young(b.Clock.Now(), id, lead.Term, b.atDistance(electionWithin))
-}
-
-// nameLikely names as the leader of partitions that may have one soon who stands for election first, which is not the
-// last one. A client that comes there too early is kept until there is one. Without all it does so only where the last
-// leader lives, and hands over: that is soon done.
-func (b *Broker) nameLikely(resp *kmsg.MetadataResponse, all bool) {
-	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			if p.ErrorCode != kerr.LeaderNotAvailable.Code {
-				continue
-			}
-			id := b.storedAs(t.TopicID, p.Partition)
-			if !b.electing(id) {
-				continue
-			}
-			last, _ := b.knownLeader(id)
-			if !all && (last.Term == 0 || !b.up(last.Node)) {
-				continue
-			}
-			living := slices.DeleteFunc(slices.Clone(p.Replicas), func(n int32) bool { return slices.Contains(p.OfflineReplicas, n) })
-			next := slices.IndexFunc(living, func(n int32) bool { return n != int32(last.Node) })
-			// A minority elects nobody, and a broker that is cut off would attract clients to its outdated replica. One
-			// of two replicas can continue alone.
-			if len(living) > 0 && 2*len(living) >= len(p.Replicas) {
-				// An older epoch than the client has seen would not count.
-				p.ErrorCode, p.Leader, p.LeaderEpoch = 0, living[max(0, next)], int32(last.Term)
-			}
-		}
-	}
-}
-
-// unsettled tells whether an answer says of a partition that it has no leader, when it may have one soon.
-func (b *Broker) unsettled(resp *kmsg.MetadataResponse) (yes bool) {
-	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			if p.ErrorCode == kerr.LeaderNotAvailable.Code && b.electing(b.storedAs(t.TopicID, p.Partition)) {
-				yes = true // the others are noted, too
-			}
-		}
-	}
-	return yes
 }

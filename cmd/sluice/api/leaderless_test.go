@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/replica/liveness"
@@ -130,7 +131,9 @@ func TestCutOffBrokerNamesNoLeader(t *testing.T) {
 				Replicas: map[string][]int32{"three": {7, 8, 9}, "two": {7, 8}}[name],
 			}},
 		}}}
-		if r.broker.nameLikely(resp, true); resp.Topics[0].Partitions[0].Leader != want {
+		facts := referral.Metadata{Waited: time.Second, Topics: []referral.Topic{r.broker.topicFacts(&resp.Topics[0], 0, false)}}
+		applyDecision(resp, facts.Decide(new(referral.Connection)))
+		if resp.Topics[0].Partitions[0].Leader != want {
 			t.Errorf("%s: named the leader %d, want %d", name, resp.Topics[0].Partitions[0].Leader, want)
 		}
 	}

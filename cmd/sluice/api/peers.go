@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -58,19 +59,18 @@ func (b *Broker) knownLeader(id kafkaproto.PartitionID) (liveness.Leader, bool) 
 }
 
 // currentLeader is what an answer tells a client whose idea of the leader is old (KIP-951); nil when
-// err is not about that, or nobody is known to lead. With mayPresume, it can be a presumed successor.
-func (b *Broker) currentLeader(t *Topic, partition int32, err error, mayPresume bool) *leaderHint {
-	if t == nil || !errors.Is(err, kerr.NotLeaderForPartition) && !errors.Is(err, kerr.FencedLeaderEpoch) {
+// err is not about that, or there is nobody to name.
+func (b *Broker) currentLeader(c referral.Client, t *Topic, partition int32, err error) *leaderHint {
+	notLeader := errors.Is(err, kerr.NotLeaderForPartition)
+	if t == nil || (!notLeader && !errors.Is(err, kerr.FencedLeaderEpoch)) {
 		return nil
 	}
-	lead, ok := b.knownLeader(t.PartitionID(partition))
-	if !ok && mayPresume {
-		return b.presumedSuccessor(t.PartitionID(partition))
+
+	lead, ok := referral.Hint(c, b.partitionFacts(t.PartitionID(partition)), notLeader && b.Peers != nil)
+	if !ok {
+		return nil
 	}
-	if !ok || b.Peers != nil && lead.Node == b.NodeID && errors.Is(err, kerr.NotLeaderForPartition) {
-		return nil // it is about to hand over
-	}
-	return &leaderHint{node: lead.Node, epoch: lead.Term}
+	return &leaderHint{node: lead.Node, epoch: lead.Epoch}
 }
 
 // leaderHint is the leader in an error's answer.
@@ -159,13 +159,21 @@ type partitionState struct {
 	replicas, isr, offline []int32
 }
 
+// replicaOffline reports whether clients cannot use a broker's replica of a partition. here is this broker's, or nil.
+func (b *Broker) replicaOffline(node kafkaproto.NodeID, here *engine.Partition) bool {
+	if node == b.NodeID {
+		return here == nil || here.Offline() != nil
+	}
+	return !b.up(node)
+}
+
 func (b *Broker) partitionState(t *meta.Topic, n int32) partitionState {
 	st := partitionState{leader: -1, epoch: -1, isr: []int32{}, offline: []int32{}}
 	id := kafkaproto.PartitionID{Topic: t.ID, Partition: n}
 	here := b.Engine.ByID(id)
 	for _, node := range t.Partitions[n].Nodes() {
 		st.replicas = append(st.replicas, int32(node))
-		if !b.up(node) || node == b.NodeID && (here == nil || here.Offline() != nil) {
+		if b.replicaOffline(node, here) {
 			st.offline = append(st.offline, int32(node))
 		}
 	}

@@ -86,18 +86,15 @@ func (op *fetchOp) refer(res *fetchResult, t *Topic, err error) error {
 		return err
 	}
 
-	cutOff := b.cutOffFrom(id)
-	res.referred = cutOff || errors.Is(err, errOutdatedReplica)
+	facts := b.partitionFacts(id)
+	res.referred = facts.CutOff() || errors.Is(err, errOutdatedReplica)
 
-	lead, known := b.knownLeader(id)
-	ledElsewhere := (known || cutOff) && lead.Term > 0 && lead.Node != b.NodeID
-	epoch := res.part.currentEpoch
-	knowsLeader := epoch == lead.Term || epoch == kafkaproto.NoEpoch
-	if !ledElsewhere || !knowsLeader || t.views != nil || !op.sentByRack {
+	leader, ok := facts.Preferred(res.part.currentEpoch)
+	if !ok || t.views != nil || !op.sentByRack {
 		return err
 	}
 
-	res.preferred = new(lead.Node)
+	res.preferred = &leader
 	res.referred = true
 	res.committed = false
 	return nil

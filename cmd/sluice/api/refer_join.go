@@ -1,7 +1,6 @@
 package api
 
 import (
-	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/group"
@@ -27,7 +26,7 @@ func (b *Broker) takeOverGroup(r *Request, name string) {
 	id := coordinatorPartition(home, name)
 	retries := b.retriesFor(b.atDistance(takeoverWithin))
 	requested := false
-	for !b.leads(id) && b.isPresumedLeader(id) {
+	for !b.leads(id) && b.partitionFacts(id).PresumedHere() {
 		if lead, known := b.knownLeader(id); known && lead.Node != b.NodeID && !requested {
 			requested = true
 			b.requestLeadership(id, lead.Node)
@@ -36,13 +35,6 @@ func (b *Broker) takeOverGroup(r *Request, name string) {
 			return
 		}
 	}
-}
-
-// isPresumedLeader reports whether an unheard replica would name this broker as its successor; see presumedLeaders.
-func (b *Broker) isPresumedLeader(id kafkaproto.PartitionID) bool {
-	replicas := b.replicasOf(id)
-	first := slices.IndexFunc(replicas, b.hears)
-	return first >= 0 && replicas[first] == b.NodeID && len(b.unheard(id)) > 0 && !b.isolated() && !b.stopping()
 }
 
 // requestLeadership asks a leader to hand over, unless such a request is in progress.

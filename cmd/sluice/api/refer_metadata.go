@@ -7,67 +7,86 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// guessThrottle makes a client that prefers an idle connection choose another one. It exceeds the backoff between two
-// Metadata requests, and need not follow the distance.
-const guessThrottle = 2 * time.Second
+// answerMetadata responds, closes the connection, or looks again after a pause that doubles.
+func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed map[string]error, waited time.Duration) {
+	resp := b.metadataAnswer(r, req, failed)
+	facts := b.metadataFacts(r, req, resp)
+	facts.Waited = waited
 
-// referMetadata ends a request if the rest of the cluster may know better than its response. It reports whether it did.
-func (b *Broker) referMetadata(r *Request, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) bool {
-	if !b.isolated() || !slices.ContainsFunc(resp.Topics, b.uncertainTopic) {
-		return false
+	switch d := r.Info().activity.referral.decide(facts); d.Action {
+	case referral.Close:
+		r.Close("")
+	case referral.Wait:
+		pause := waited + electionLook
+		b.Clock.AfterFunc(pause, func() { b.answerMetadata(r, req, failed, waited+pause) })
+	case referral.Respond:
+		applyDecision(resp, d)
+		b.tagReplicas(req, resp)
+		r.Respond(resp)
 	}
+}
 
-	inUse := r.Info().activity.referral.carriesRecords.Load() && slices.ContainsFunc(resp.Topics, b.keepsPartitionOf)
-
-	// A producer may not have sent its first record yet.
-	lost := func(t kmsg.MetadataResponseTopic) bool { return b.uncertainTopic(t) && !b.keepsPartitionOf(t) }
-	usable := len(req.Topics) > 0 && !slices.ContainsFunc(resp.Topics, lost)
-	insists := false
-	switch {
-	case inUse || usable:
-	case b.closeMayEndClient(r, resp):
-		insists = r.referable() && r.Info().activity.referral.insists(b.Clock.Steady())
-	case r.dismiss():
-		return true
-	}
-
-	if insists {
-		resp.ThrottleMillis = int32(guessThrottle.Milliseconds())
-	}
-	if insists || r.needsGuess() {
-		listed := b.nodes(r.Conn)
-		for _, t := range resp.Topics {
-			b.guessLeaders(t, listed, insists || len(req.Topics) == 0)
+func applyDecision(resp *kmsg.MetadataResponse, d referral.Decision) {
+	resp.ThrottleMillis = int32(d.Throttle.Milliseconds())
+	for _, guess := range d.Guesses {
+		p := &resp.Topics[guess.At.Topic].Partitions[guess.At.Partition]
+		p.ErrorCode = 0
+		p.Leader = int32(guess.Node)
+		if guess.Node != referral.NoNode {
+			p.LeaderEpoch = int32(guess.Epoch)
 		}
 	}
-	b.tagReplicas(req, resp)
-	r.Respond(resp)
-	return true
 }
 
-// closeMayEndClient reports whether a guess must replace the closing of a connection. librdkafka reports that all brokers
-// are down when it loses its last connection, and programs such as kcat then exit.
-func (b *Broker) closeMayEndClient(r *Request, resp *kmsg.MetadataResponse) bool {
-	withoutEpochs := r.Version <= 4
-	switch {
-	case !withoutEpochs && r.Version != 9 && r.Version < 12: // librdkafka sends none of these.
-		return false
-	case b.Cluster.Survivor(b.Controller.Image().Brokers()):
-		return true
-	case slices.ContainsFunc(resp.Topics, isUnknownTopic): // It has no leader to guess.
-		return false
+// metadataFacts gathers what the decision on a response depends on. For a healthy cluster it allocates nothing.
+func (b *Broker) metadataFacts(r *Request, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) referral.Metadata {
+	m := referral.Metadata{
+		Client:       r.referralClient(),
+		AllTopics:    len(req.Topics) == 0,
+		Isolated:     b.isolated(),
+		Reconnecting: b.namesReconnecting(resp),
+	}
+	if m.Isolated {
+		controller := b.Controller.Leadership().Leader
+		m.Now = b.Clock.Steady()
+		m.CarriesRecords = r.Info().activity.referral.carriesRecords.Load()
+		m.Referable = r.referable()
+		m.Survivor = b.Cluster.Survivor(b.Controller.Image().Brokers())
+		m.HearsController = controller >= 0 && b.hears(controller)
+		m.Listed = idsOf(b.nodes(r.Conn))
 	}
 
-	// A client that knows the epoch may ignore a guess, so its connection from before the fault is closed. It reconnects
-	// before it has given up brokers that are merely silent.
-	return withoutEpochs || r.Info().activity.referral.openedIsolated
+	for i := range resp.Topics {
+		if t := b.topicFacts(&resp.Topics[i], i, m.Isolated); m.Isolated || len(t.Entries) > 0 {
+			m.Topics = append(m.Topics, t)
+		}
+	}
+	return m
 }
 
-func isUnknownTopic(t kmsg.MetadataResponseTopic) bool {
-	return t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.UnknownTopicID.Code
+// topicFacts returns the partitions without a leader, or all.
+func (b *Broker) topicFacts(t *kmsg.MetadataResponseTopic, index int, all bool) referral.Topic {
+	facts := referral.Topic{Unknown: t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.UnknownTopicID.Code}
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		leaderless := p.ErrorCode == kerr.LeaderNotAvailable.Code
+		if !leaderless && !all {
+			continue
+		}
+
+		id := b.storedAs(t.TopicID, p.Partition)
+		facts.Entries = append(facts.Entries, referral.Entry{
+			Electing:  leaderless && !b.cutOffFrom(id) && b.electing(id),
+			Partition: b.partitionFacts(id),
+			At:        referral.Position{Topic: index, Partition: i},
+			Named:     kafkaproto.NodeID(p.Leader),
+		})
+	}
+	return facts
 }
 
 // storedAs returns the partition that holds the records of a topic's or a view's partition.
@@ -76,55 +95,6 @@ func (b *Broker) storedAs(topic kafkaproto.TopicID, partition int32) kafkaproto.
 		return t.PartitionID(partition)
 	}
 	return kafkaproto.PartitionID{Topic: topic, Partition: partition}
-}
-
-// uncertainTopic reports whether a topic may have been created, or may have elected a leader, without this isolated broker.
-func (b *Broker) uncertainTopic(t kmsg.MetadataResponseTopic) bool {
-	if isUnknownTopic(t) {
-		controller := b.Controller.Leadership().Leader
-		return controller < 0 || !b.hears(controller)
-	}
-	return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-		return b.cutOffFrom(b.storedAs(t.TopicID, p.Partition))
-	})
-}
-
-// hasLastingLeader reports whether a partition has a leader that is not about to step down for lack of a majority.
-func (b *Broker) hasLastingLeader(topic kafkaproto.TopicID, p kmsg.MetadataResponseTopicPartition) bool {
-	return p.Leader >= 0 && !b.losesLeadership(b.storedAs(topic, p.Partition))
-}
-
-// keepsPartitionOf reports whether this broker is the lasting leader of one of a topic's partitions.
-func (b *Broker) keepsPartitionOf(t kmsg.MetadataResponseTopic) bool {
-	return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-		return p.Leader == int32(b.NodeID) && b.hasLastingLeader(t.TopicID, p)
-	})
-}
-
-// guessLeaders removes the errors that make a client discard the response, and with it the other brokers. With presume,
-// it also names the presumed leaders: a client that asks for all topics refreshes on a timer and fails its sends meanwhile,
-// and one that insists connects to no other broker without a reason.
-func (b *Broker) guessLeaders(t kmsg.MetadataResponseTopic, listed []brokerAddress, presume bool) {
-	writable := func(p kmsg.MetadataResponseTopicPartition) bool { return b.hasLastingLeader(t.TopicID, p) }
-	if slices.ContainsFunc(t.Partitions, writable) {
-		return // Producers of records without keys avoid the other partitions.
-	}
-
-	for i := range t.Partitions {
-		p := &t.Partitions[i]
-		id := b.storedAs(t.TopicID, p.Partition)
-		if !b.cutOffFrom(id) {
-			continue
-		}
-
-		p.ErrorCode = 0
-		p.Leader = -1
-		if presumed := b.presumedLeaders(id, listed); presume && len(presumed) > 0 {
-			last, _ := b.knownLeader(id)
-			p.Leader = presumed[0].id
-			p.LeaderEpoch = int32(last.Term) // A client that knows of a later election ignores the guess.
-		}
-	}
 }
 
 // namesReconnecting reports whether a response names a leader whose connection has just broken. Clients notice a killed

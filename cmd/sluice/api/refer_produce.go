@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 )
 
 // retryPause stretches ten attempts over three of a client's periodic Metadata requests. It need not follow the distance.
@@ -19,7 +21,7 @@ const retryWithin = 10 * time.Second
 func (op *produceOp) paceRetry(t *Topic, partition int32, err error) {
 	b := op.b
 	misled := t != nil && op.acks != 0 && op.r.needsGuess() && errors.Is(err, kerr.NotLeaderForPartition)
-	if !misled || b.Peers == nil || b.draining.Load() || len(b.unheard(t.PartitionID(partition))) == 0 {
+	if !misled || b.Peers == nil || b.draining.Load() || !b.partitionFacts(t.PartitionID(partition)).MissesReplica() {
 		return
 	}
 
@@ -36,15 +38,15 @@ func (op *produceOp) paceRetry(t *Topic, partition int32, err error) {
 // is part of it.
 const stepDownWithin = 2500 * time.Millisecond
 
-// awaitStepDown delays the rejection by a leader that is cut off, until it can name a successor. It must not do so earlier:
-// if its peers returned in time, the client would hold an epoch that never comes. The caller holds a count of op.pending.
+// awaitStepDown delays the rejection by a leader that is cut off, until it can name a successor. The caller holds
+// a count of op.pending.
 func (op *produceOp) awaitStepDown(rp *kmsg.ProduceResponseTopicPartition, t *Topic, err error) {
 	b := op.b
-	if op.acks != -1 || op.r.Version < presumeFromProduce || !errors.Is(err, kerr.NotEnoughReplicas) {
+	if op.acks != -1 || !errors.Is(err, kerr.NotEnoughReplicas) {
 		return
 	}
 	id := t.PartitionID(rp.Partition)
-	if !b.cutOffFrom(id) {
+	if !referral.AwaitsStepDown(op.r.referralClient(), b.partitionFacts(id)) {
 		return
 	}
 
