@@ -2,6 +2,7 @@ package liveness
 
 import (
 	"container/heap"
+	"iter"
 	"slices"
 	"time"
 
@@ -102,24 +103,32 @@ func (m *Machine) plan(now time.Time, e *entry, steps int) {
 	heap.Push(queue, c)
 }
 
-// rank is how many voters are to try before this one: those that are up, in the order given, the ones
-// that were in sync before those that were not. False when this broker is no voter.
-func (m *Machine) rank(e *entry, voters []kafkaproto.NodeID) (int, bool) {
-	behind := func(n kafkaproto.NodeID) bool { return len(e.inSync) > 0 && !slices.Contains(e.inSync, n) }
-	me := slices.Index(voters, m.self.node)
-	if me < 0 {
-		return 0, false
-	}
-	rank := 0
-	for i, v := range voters {
-		if v == m.self.node || v == e.leader.node || !m.Up(v) {
-			continue
+// CampaignOrder yields voters in the order in which they campaign: those that were in sync with the last leader first, and
+// otherwise as given.
+func CampaignOrder(voters, inSync []kafkaproto.NodeID) iter.Seq[kafkaproto.NodeID] {
+	return func(yield func(kafkaproto.NodeID) bool) {
+		for _, wasInSync := range []bool{true, false} {
+			for _, v := range voters {
+				if slices.Contains(inSync, v) == wasInSync && !yield(v) {
+					return
+				}
+			}
 		}
-		if b := behind(v); b == behind(m.self.node) && i < me || !b && behind(m.self.node) {
+	}
+}
+
+// rank is how many voters that are up are to try before this one. False when this broker is no voter.
+func (m *Machine) rank(e *entry, voters []kafkaproto.NodeID) (int, bool) {
+	rank := 0
+	for v := range CampaignOrder(voters, e.inSync) {
+		if v == m.self.node {
+			return rank, true
+		}
+		if v != e.leader.node && m.Up(v) {
 			rank++
 		}
 	}
-	return rank, true
+	return 0, false
 }
 
 // campaign lets the campaigns leave whose time has come.

@@ -78,7 +78,7 @@ func (p Partition) successors(is func(Replica) bool) []kafkaproto.NodeID {
 			nodes = append(nodes, r.Node)
 		}
 	}
-	return nodes
+	return slices.Collect(liveness.CampaignOrder(nodes, p.Last.InSync))
 }
 
 // Presumed returns the listed brokers that may lead a partition from which this broker is cut off, the most likely first:
