@@ -31,7 +31,7 @@ func (b *Broker) metadata(r *Request) {
 	}
 	missing := slices.DeleteFunc(b.missingTopics(r, req), func(name string) bool { return name == meta.SchemasTopic || !r.mayAutoCreate(name) })
 	if len(missing) == 0 {
-		b.answerMetadata(r, req, nil, 0)
+		b.answerMetadata(r, req, nil)
 		return
 	}
 	cmd := meta.CreateTopics{}
@@ -57,7 +57,7 @@ func (b *Broker) metadata(r *Request) {
 				}
 			}
 		}
-		b.answerMetadata(r, req, failed, 0)
+		b.answerMetadata(r, req, failed)
 	})
 }
 

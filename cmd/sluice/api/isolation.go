@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/liveness"
 )
 
 // This file gathers the facts from which package referral decides what a client is told. The files refer_*.go carry its
@@ -20,6 +21,7 @@ const followerPatience = 2 * time.Second
 // peerLinks is the part of a cluster's Peers that reports on this broker's own links.
 type peerLinks interface {
 	Direct(kafkaproto.NodeID) bool
+	Doubted(kafkaproto.NodeID) bool
 	Reconnecting(kafkaproto.NodeID) bool
 }
 
@@ -51,7 +53,8 @@ func (b *Broker) replicasOf(id kafkaproto.PartitionID) []kafkaproto.NodeID {
 func (b *Broker) partitionFacts(id kafkaproto.PartitionID) referral.Partition {
 	p := referral.Partition{Self: b.NodeID, Isolated: b.isolated(), Stopping: b.stopping()}
 	p.Last, p.Led = b.knownLeader(id)
-	p.LastUp = b.up(p.Last.Node)
+	p.LastHeard = b.hears(p.Last.Node)
+	p.Doubted = !p.Led && b.doubts(p.Last)
 	p.LosesVotes = p.Isolated && b.losesLeadership(id)
 
 	img, here := b.Controller.Image(), b.Engine.ByID(id)
@@ -65,6 +68,12 @@ func (b *Broker) partitionFacts(id kafkaproto.PartitionID) referral.Partition {
 		})
 	}
 	return p
+}
+
+// doubts reports whether a leader has been silent for a while. It is soon heard again or down.
+func (b *Broker) doubts(last liveness.Leader) bool {
+	links, ok := b.Peers.(peerLinks)
+	return ok && last.Live && links.Doubted(last.Node)
 }
 
 // cutOffFrom reports whether a partition may have a leader of which this broker cannot learn.

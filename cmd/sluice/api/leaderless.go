@@ -91,5 +91,8 @@ func (b *Broker) electing(id kafkaproto.PartitionID) bool {
 	if ok && lead.Node != b.NodeID {
 		return false
 	}
+	if b.doubts(lead) {
+		return true // An election would begin only when it is down.
+	}
 	return b.leaderless.young(b.Clock.Now(), id, lead.Term, b.atDistance(electionWithin))
 }

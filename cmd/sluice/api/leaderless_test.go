@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/replica/liveness"
@@ -20,6 +19,7 @@ type voting struct {
 	*others
 	mu    sync.Mutex
 	after time.Duration
+	term  kafkaproto.LeaderEpoch
 	asked map[kafkaproto.PartitionID]time.Time
 }
 
@@ -31,7 +31,7 @@ func (v *voting) Leader(id kafkaproto.PartitionID) (liveness.Leader, bool) {
 		at = time.Now()
 		v.asked[id] = at
 	}
-	return liveness.Leader{Node: 8, Term: 5, Live: true}, time.Since(at) >= v.after
+	return liveness.Leader{Node: 8, Term: v.term, Live: true}, time.Since(at) >= v.after
 }
 
 // TestWaitsForTheLeader: while a partition changes hands, who writes, reads or asks is answered when the new
@@ -56,6 +56,7 @@ func TestWaitsForTheLeader(t *testing.T) {
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		v.after, v.asked = after, map[kafkaproto.PartitionID]time.Time{}
+		v.term++
 	}
 	const soon = 50 * time.Millisecond
 	begin(soon)
@@ -72,22 +73,12 @@ func TestWaitsForTheLeader(t *testing.T) {
 	if p := metadata(); p.ErrorCode != 0 || p.Leader != 8 {
 		t.Errorf("metadata: %+v", p)
 	}
-	// While it takes longer, whoever stands first is named, so that others of the topic's partitions can be used.
-	begin(time.Hour)
-	began := time.Now()
-	for named := 0; ; named++ {
-		p := metadata()
-		if p.ErrorCode == kerr.LeaderNotAvailable.Code && p.Leader == -1 {
-			if named == 0 {
-				t.Error("nobody was named while there might have been a leader soon")
-			}
-			break
-		}
-		if p.ErrorCode != 0 || p.Leader != 8 || p.LeaderEpoch != 5 || time.Since(began) > time.Minute {
-			t.Fatalf("metadata after %s: %+v", time.Since(began), p)
-		}
+	begin(400 * time.Millisecond)
+	if p := metadata(); p.ErrorCode != 0 || p.Leader != 8 {
+		t.Errorf("metadata after a slow election: %+v", p)
 	}
-	for range 20 { // and nobody waits any more
+	begin(time.Hour) // The first request waits in vain.
+	for range 20 {
 		if p := metadata(); p.ErrorCode != kerr.LeaderNotAvailable.Code || p.Leader != -1 {
 			t.Errorf("metadata: %+v", p)
 		}
@@ -124,17 +115,8 @@ func TestCutOffBrokerNamesNoLeader(t *testing.T) {
 	r.place("three", []kafkaproto.NodeID{7, 8, 9})
 	r.place("two", []kafkaproto.NodeID{7, 8})
 	for name, want := range map[string]int32{"three": -1, "two": 7} {
-		resp := &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{{
-			TopicID: r.broker.Controller.Image().Topic(name).ID,
-			Partitions: []kmsg.MetadataResponseTopicPartition{{
-				ErrorCode: kerr.LeaderNotAvailable.Code, Leader: -1, OfflineReplicas: []int32{8, 9},
-				Replicas: map[string][]int32{"three": {7, 8, 9}, "two": {7, 8}}[name],
-			}},
-		}}}
-		facts := referral.Metadata{Waited: time.Second, Topics: []referral.Topic{r.broker.topicFacts(&resp.Topics[0], 0, false)}}
-		applyDecision(resp, facts.Decide(new(referral.Connection)))
-		if resp.Topics[0].Partitions[0].Leader != want {
-			t.Errorf("%s: named the leader %d, want %d", name, resp.Topics[0].Partitions[0].Leader, want)
+		if got := r.broker.partitionFacts(r.topic(name).PartitionID(0)).Likely(); int32(got) != want {
+			t.Errorf("%s: named the leader %d, want %d", name, got, want)
 		}
 	}
 }

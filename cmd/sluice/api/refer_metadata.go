@@ -11,23 +11,86 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// answerMetadata responds, closes the connection, or looks again after a pause that doubles.
-func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed map[string]error, waited time.Duration) {
-	resp := b.metadataAnswer(r, req, failed)
-	facts := b.metadataFacts(r, req, resp)
-	facts.Waited = waited
+// longestLook bounds the pause between two looks of a Metadata request, which doubles from electionLook.
+const longestLook = 4 * electionLook
 
-	switch d := r.Info().activity.referral.decide(facts); d.Action {
+// metadataOp is a Metadata request whose topics have been created, and which may wait for leaders.
+type metadataOp struct {
+	r      *Request
+	req    *kmsg.MetadataRequest
+	failed map[string]error // the topics that could not be created
+
+	waited  time.Duration
+	awaited []kafkaproto.PartitionID // A look checks only these, because a whole response can be large.
+	held    map[kafkaproto.PartitionID]bool
+}
+
+func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed map[string]error) {
+	op := &metadataOp{r: r, req: req, failed: failed}
+	op.decide()
+}
+
+// decide responds, closes the connection or waits.
+func (op *metadataOp) decide() {
+	b := op.r.broker
+	resp := b.metadataAnswer(op.r, op.req, op.failed)
+
+	switch d := op.r.Info().activity.referral.decide(op.facts(resp)); d.Action {
 	case referral.Close:
-		r.Close("")
+		op.r.Close("")
 	case referral.Wait:
-		pause := waited + electionLook
-		b.Clock.AfterFunc(pause, func() { b.answerMetadata(r, req, failed, waited+pause) })
+		op.hold(resp, d)
+		op.pause()
 	case referral.Respond:
 		applyDecision(resp, d)
-		b.tagReplicas(req, resp)
-		r.Respond(resp)
+		b.tagReplicas(op.req, resp)
+		op.r.Respond(resp)
 	}
+}
+
+func (op *metadataOp) hold(resp *kmsg.MetadataResponse, d referral.Decision) {
+	idAt := func(at referral.Position) kafkaproto.PartitionID {
+		t := &resp.Topics[at.Topic]
+		return op.r.broker.storedAs(t.TopicID, t.Partitions[at.Partition].Partition)
+	}
+
+	if op.held == nil {
+		op.held = make(map[kafkaproto.PartitionID]bool, len(d.Held))
+	}
+	for _, at := range d.Held {
+		op.held[idAt(at)] = true
+	}
+	for _, at := range d.Awaited {
+		op.awaited = append(op.awaited, idAt(at))
+	}
+}
+
+func (op *metadataOp) pause() {
+	pause := min(op.waited+electionLook, longestLook)
+	op.waited += pause
+	op.r.broker.Clock.AfterFunc(pause, op.look)
+}
+
+func (op *metadataOp) look() {
+	b := op.r.broker
+	for len(op.awaited) > 0 && (b.leads(op.awaited[0]) || !b.electing(op.awaited[0])) {
+		op.awaited = op.awaited[1:]
+	}
+
+	if len(op.awaited) > 0 && op.waited < op.patience() && !b.isolated() {
+		op.pause()
+		return
+	}
+	op.awaited = nil
+	op.decide()
+}
+
+// patience is zero once the listeners are closing, so that a waiting request does not delay a shutdown.
+func (op *metadataOp) patience() time.Duration {
+	if op.r.broker.draining.Load() {
+		return 0
+	}
+	return op.r.broker.atDistance(electionWithin)
 }
 
 func applyDecision(resp *kmsg.MetadataResponse, d referral.Decision) {
@@ -36,17 +99,17 @@ func applyDecision(resp *kmsg.MetadataResponse, d referral.Decision) {
 		p := &resp.Topics[guess.At.Topic].Partitions[guess.At.Partition]
 		p.ErrorCode = 0
 		p.Leader = int32(guess.Node)
-		if guess.Node != referral.NoNode {
-			p.LeaderEpoch = int32(guess.Epoch)
-		}
+		p.LeaderEpoch = int32(guess.Epoch)
 	}
 }
 
-// metadataFacts gathers what the decision on a response depends on. For a healthy cluster it allocates nothing.
-func (b *Broker) metadataFacts(r *Request, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) referral.Metadata {
+// facts gathers what the decision on a response depends on. For a healthy cluster it allocates nothing.
+func (op *metadataOp) facts(resp *kmsg.MetadataResponse) referral.Metadata {
+	r, b := op.r, op.r.broker
 	m := referral.Metadata{
 		Client:       r.referralClient(),
-		AllTopics:    len(req.Topics) == 0,
+		AllTopics:    len(op.req.Topics) == 0,
+		Waited:       op.waited,
 		Isolated:     b.isolated(),
 		Reconnecting: b.namesReconnecting(resp),
 	}
@@ -61,15 +124,20 @@ func (b *Broker) metadataFacts(r *Request, req *kmsg.MetadataRequest, resp *kmsg
 	}
 
 	for i := range resp.Topics {
-		if t := b.topicFacts(&resp.Topics[i], i, m.Isolated); m.Isolated || len(t.Entries) > 0 {
+		if t := b.topicFacts(&resp.Topics[i], i, m.Isolated, op.held); m.Isolated || len(t.Entries) > 0 {
 			m.Topics = append(m.Topics, t)
 		}
+	}
+	if len(m.Topics) > 0 {
+		m.Patience = op.patience()
 	}
 	return m
 }
 
 // topicFacts returns the partitions without a leader, or all.
-func (b *Broker) topicFacts(t *kmsg.MetadataResponseTopic, index int, all bool) referral.Topic {
+func (b *Broker) topicFacts(
+	t *kmsg.MetadataResponseTopic, index int, all bool, held map[kafkaproto.PartitionID]bool,
+) referral.Topic {
 	facts := referral.Topic{Unknown: t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.UnknownTopicID.Code}
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
@@ -84,6 +152,7 @@ func (b *Broker) topicFacts(t *kmsg.MetadataResponseTopic, index int, all bool) 
 			Partition: b.partitionFacts(id),
 			At:        referral.Position{Topic: index, Partition: i},
 			Named:     kafkaproto.NodeID(p.Leader),
+			Held:      held[id],
 		})
 	}
 	return facts

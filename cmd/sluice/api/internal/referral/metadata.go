@@ -11,9 +11,9 @@ import (
 // Metadata requests, and need not follow the distance.
 const guessThrottle = 2 * time.Second
 
-// electionHeld is how long a response waits for the last of its partitions: the client may need another one, which has its
-// leader already. It need not follow the distance, because the response then names the likely leader.
-const electionHeld = 150 * time.Millisecond
+// briefWait is how long a response waits for a broken connection to be refused or restored, or for replicas to open. It
+// need not follow the distance, because a wait for an election follows it.
+const briefWait = 150 * time.Millisecond
 
 // Metadata is a Metadata request, and the response that states only what this broker knows.
 type Metadata struct {
@@ -21,6 +21,7 @@ type Metadata struct {
 	AllTopics bool // The request names no topic.
 	Now       time.Duration
 	Waited    time.Duration // since the first decision on this request
+	Patience  time.Duration // the longest wait for an election
 
 	CarriesRecords bool // The connection has carried Produce, Fetch or ShareFetch.
 	Referable      bool // The client can and may be sent to another broker.
@@ -46,6 +47,7 @@ type Entry struct {
 	At       Position
 	Named    kafkaproto.NodeID // the leader in the response, or NoNode
 	Electing bool              // It has no leader, and may get one soon.
+	Held     bool              // The request has waited for it.
 }
 
 // Position is the index of a topic in the response, and that of a partition in the topic.
@@ -64,11 +66,13 @@ const (
 // Decision is the outcome for a Metadata request.
 type Decision struct {
 	Action   Action
+	Awaited  []Position // After Wait, another decision is due once none of these is electing.
+	Held     []Position // These, and those that get only a brief wait.
 	Guesses  []Guess
 	Throttle time.Duration
 }
 
-// Guess replaces the leader of an entry, and removes its error. Its Node may be NoNode, which leaves the epoch as it is.
+// Guess replaces the leader of an entry, and removes its error. Its Node may be NoNode.
 type Guess struct {
 	At Position
 	Leader
@@ -79,29 +83,65 @@ func (m Metadata) Decide(c *Connection) Decision {
 	if m.Isolated && slices.ContainsFunc(m.Topics, m.uncertain) {
 		return m.refer(c)
 	}
+	if d, waits := m.wait(); waits {
+		return d
+	}
 
 	var d Decision
-	unsettled := m.Reconnecting
 	for _, t := range m.Topics {
 		for _, e := range t.Entries {
-			if !e.Electing {
+			if leader, ok := m.substitute(e); ok {
+				d.Guesses = append(d.Guesses, Guess{At: e.At, Leader: leader})
+			}
+		}
+	}
+	return d
+}
+
+// wait delays a response that lacks a leader which may be known soon. After an error, franz-go would ask again in 5 s.
+func (m Metadata) wait() (Decision, bool) {
+	d := Decision{Action: Wait}
+	for _, t := range m.Topics {
+		for _, e := range t.Entries {
+			if !e.unsettled() || m.leftMeanwhile(e) {
 				continue
 			}
 
-			handsOver := e.Last.Term > 0 && e.LastUp // That is soon done.
-			if node := e.likely(); node != NoNode && (handsOver || m.Waited >= electionHeld) {
-				// An older epoch than the client has seen would not count.
-				d.Guesses = append(d.Guesses, Guess{At: e.At, Leader: Leader{Node: node, Epoch: e.Last.Term}})
-			} else {
-				unsettled = true
+			d.Held = append(d.Held, e.At)
+			if e.Doubted || e.half(online) {
+				d.Awaited = append(d.Awaited, e.At)
 			}
 		}
 	}
 
-	if unsettled && m.Waited < electionHeld {
-		return Decision{Action: Wait}
+	if len(d.Awaited) > 0 {
+		return d, m.Waited < m.Patience
 	}
-	return d
+	return d, (m.Reconnecting || len(d.Held) > 0) && m.Waited < briefWait
+}
+
+// unsettled reports whether the entry has no leader, but the partition may get one soon or has just got one.
+func (e Entry) unsettled() bool {
+	return e.Named == NoNode && (e.Electing || (e.Led && e.lastResponds()))
+}
+
+// leftMeanwhile reports whether a leader began to hand over while the request waited for other partitions. A stopping
+// broker does that all the time, so the request must not wait again.
+func (m Metadata) leftMeanwhile(e Entry) bool {
+	return m.Waited > 0 && !e.Held && e.unsettled() && e.lastResponds()
+}
+
+// substitute returns what replaces the error of an entry once the request waits no longer, or false.
+func (m Metadata) substitute(e Entry) (Leader, bool) {
+	switch {
+	case m.leftMeanwhile(e):
+		return Leader{Node: e.Last.Node, Epoch: e.Last.Term}, true // It led when the request arrived.
+	case e.Named != NoNode || !e.Held || !m.Client.Is(NeedsGuess):
+		return Leader{}, false
+	}
+
+	node := e.Likely()
+	return Leader{Node: node, Epoch: kafkaproto.NoEpoch}, node != NoNode
 }
 
 // refer decides a request to which the rest of the cluster may know a better response.
@@ -178,9 +218,9 @@ func (m Metadata) guessLeaders(t Topic, presume bool) (guesses []Guess) {
 			continue
 		}
 
-		guess := Guess{At: e.At, Leader: Leader{Node: NoNode}}
+		guess := Guess{At: e.At, Leader: Leader{Node: NoNode, Epoch: kafkaproto.NoEpoch}}
 		if presumed := e.Presumed(m.Listed); presume && len(presumed) > 0 {
-			guess.Leader = Leader{Node: presumed[0], Epoch: e.Last.Term} // A client that knows of a later election ignores it.
+			guess.Leader = Leader{Node: presumed[0], Epoch: e.epochFor(presumed[0])}
 		}
 		guesses = append(guesses, guess)
 	}

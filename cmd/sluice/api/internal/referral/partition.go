@@ -15,7 +15,8 @@ type Partition struct {
 
 	Last       liveness.Leader // the last known leader; its Term is 0 if there is none
 	Led        bool            // Last leads, as far as this broker knows.
-	LastUp     bool            // Clients are sent to the broker of Last.
+	LastHeard  bool            // This broker hears the broker of Last.
+	Doubted    bool            // Last has been silent for a while, but is not down yet.
 	LosesVotes bool            // This broker leads, but is about to step down for lack of a majority.
 
 	Replicas []Replica // in the order of the assignment
@@ -97,9 +98,9 @@ func (p Partition) PresumedHere() bool {
 	return len(heard) > 0 && heard[0] == p.Self && p.MissesReplica() && !p.Isolated && !p.Stopping
 }
 
-// likely returns the replica that will probably win an election, or NoNode. A minority elects nobody, and a broker that is
+// Likely returns the replica that will probably win an election, or NoNode. A minority elects nobody, and a broker that is
 // cut off would attract clients to its outdated replica.
-func (p Partition) likely() kafkaproto.NodeID {
+func (p Partition) Likely() kafkaproto.NodeID {
 	if !p.half(online) {
 		return NoNode
 	}
@@ -107,4 +108,23 @@ func (p Partition) likely() kafkaproto.NodeID {
 	nodes := p.successors(online)
 	next := slices.IndexFunc(nodes, func(n kafkaproto.NodeID) bool { return n != p.Last.Node })
 	return nodes[max(0, next)]
+}
+
+// epochOver reports whether the last leader has certainly resigned or restarted. Silence or a refused connection proves
+// nothing: the leader may be paused, or be behind one failed link, and then keeps its epoch.
+func (p Partition) epochOver() bool { return p.LastHeard && !p.Last.Live }
+
+// epochFor returns the epoch with which a presumed leader may be named. The last one lets a client that knows of a later
+// election ignore the guess.
+func (p Partition) epochFor(node kafkaproto.NodeID) kafkaproto.LeaderEpoch {
+	if p.Last.Term > 0 && (node == p.Last.Node || p.epochOver()) {
+		return p.Last.Term
+	}
+	return kafkaproto.NoEpoch
+}
+
+// lastResponds reports whether the last leader's replica would serve or redirect a client at once.
+func (p Partition) lastResponds() bool {
+	usable := func(r Replica) bool { return r.Node == p.Last.Node && !r.Offline && !r.Fenced }
+	return p.Last.Term > 0 && p.LastHeard && !p.Doubted && slices.ContainsFunc(p.Replicas, usable)
 }
