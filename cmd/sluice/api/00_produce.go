@@ -116,7 +116,7 @@ func (op *produceOp) appendTo(
 	rp *kmsg.ProduceResponseTopicPartition, t *Topic, records []byte, now int64, inTxn bool,
 ) {
 	id := t.PartitionID(rp.Partition)
-	if op.acks != 0 && op.b.lines.has(id) { // not ahead of those
+	if op.joinsLine(id) {
 		op.await(rp, t, records, now, inTxn, false)
 		return
 	}
@@ -322,12 +322,8 @@ func (op *produceOp) done() {
 // (the records stay, row 12).
 func (op *produceOp) finishAppend(timeoutMs int32) {
 	op.b.Engine.Push()
-	if op.acks == 0 {
-		if op.failed.Load() {
-			op.r.Close("produce with acks=0 failed")
-		} else {
-			op.r.Nothing()
-		}
+	if op.acks == 0 && op.pending.Load() == 1 {
+		op.endWithoutAcks()
 		op.r.Recycle()
 		return
 	}
@@ -346,6 +342,15 @@ func (op *produceOp) finishAppend(timeoutMs int32) {
 	op.r.Recycle()
 }
 
+// endWithoutAcks ends a request with acks=0. Its client learns of a failure only from the closed connection.
+func (op *produceOp) endWithoutAcks() {
+	if op.failed.Load() {
+		op.r.Close("produce with acks=0 failed")
+	} else {
+		op.r.Nothing()
+	}
+}
+
 // answer sends the response once; partitions still uncommitted at that time have timed out.
 func (op *produceOp) answer() {
 	op.mu.Lock()
@@ -358,6 +363,10 @@ func (op *produceOp) answer() {
 		op.timer.Stop()
 	}
 	op.mu.Unlock()
+	if op.acks == 0 {
+		op.endWithoutAcks()
+		return
+	}
 	op.countWaits()
 	op.resp.Brokers = op.leaders()
 	op.r.Respond(op.resp)

@@ -90,6 +90,20 @@ func (l *lines) leave(at *line) (over bool) {
 	return over
 }
 
+// joinsLine reports whether a batch waits before its first attempt, so that it overtakes no earlier one. With acks=0 it
+// waits only behind its own connection's batches, or at the likely winner of an election: elsewhere the client would keep
+// sending batches that are lost.
+func (op *produceOp) joinsLine(id kafkaproto.PartitionID) bool {
+	b := op.b
+	switch {
+	case op.acks != 0:
+		return b.lines.has(id)
+	case op.r.Info().awaitingLeader.Load() > 0 && b.lines.has(id):
+		return true
+	}
+	return !b.leads(id) && b.partitionFacts(id).Likely() == b.NodeID && b.electing(id)
+}
+
 // await has a batch wait for the partition's leader. What belongs to a transaction is not appended then, as it was asked
 // too early whether the partition is part of it; nor is what there is no memory to keep. leaving: this broker leads, and
 // has refused the batch since it hands over.

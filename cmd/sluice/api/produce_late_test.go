@@ -139,6 +139,33 @@ func produceDuringElection(t *testing.T, timestamps batch.TimestampType) {
 	}
 }
 
+// A script sends its records and exits, while the broker that it was sent to is still being elected.
+func TestProduceWithoutAcksDuringElection(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	r.broker.Clock = clock.NewManual(time.Now()) // The line's patience does not end.
+	r.withOthers()
+	topic, id, v := r.replicated("t")
+
+	const batches = 3
+	c := r.dial()
+	for range batches {
+		req := produceRequest(topic, 0, recordsOf(batch.BuilderOptions{}, 1), 0)
+		req.Version = 11
+		c.send(req)
+	}
+	r.inLine(id, batches)
+	c.conn.Close()
+
+	v.willing.Store(true)
+	r.broker.Engine.Campaign(id, 0)
+	for r.broker.lines.has(id) {
+		time.Sleep(time.Millisecond)
+	}
+	if end := r.broker.Engine.ByID(id).LogEnd(); end != batches {
+		t.Errorf("the log ends at %d, want %d", end, batches)
+	}
+}
+
 // held puts somebody at the head of a partition's line who is not served before the gate opens.
 func (r *rig) held(id kafkaproto.PartitionID) (gate chan struct{}) {
 	gate = make(chan struct{})
