@@ -37,6 +37,8 @@ type Broker struct {
 	runs  int // of the machine: a power loss ends one
 	clock skewed
 
+	resumesAt time.Time // the end of its last pause
+
 	rejoin rejoiner
 	wal    walDisk
 
@@ -105,7 +107,7 @@ func (l late) Close() error {
 func (b *Broker) running(boot int) bool { return b.up && b.boot == boot && b.crashed == nil }
 
 // serving reports whether the broker accepts client requests.
-func (b *Broker) serving() bool { return b.running(b.boot) && b.api != nil }
+func (b *Broker) serving() bool { return b.running(b.boot) && b.api != nil && !b.paused() }
 
 // String names the broker.
 func (b *Broker) String() string {
@@ -118,6 +120,7 @@ func (b *Broker) String() string {
 // skewed is a clock that runs at a rate of its own.
 type skewed struct {
 	w    *World
+	b    *Broker
 	rate float64
 }
 
@@ -130,6 +133,9 @@ func (s skewed) Steady() time.Duration { return s.Now().Sub(s.w.began) }
 func (s skewed) wait(d time.Duration) time.Duration { return time.Duration(float64(d)/s.rate) + 1 }
 
 func (s skewed) AfterFunc(d time.Duration, f func()) clock.Timer {
+	if s.w.hasPauses() {
+		f = s.b.afterPause(f)
+	}
 	return skewedTimer{s, s.w.clock.AfterFunc(s.wait(d), f)}
 }
 
@@ -286,6 +292,9 @@ func (b *Broker) crash(kind vfs.CrashKind) {
 
 // run does what the broker's groups have to do.
 func (b *Broker) run() {
+	if b.paused() {
+		return
+	}
 	for n := 0; b.up; n++ {
 		b.front.poll()
 		worked := b.tasks.poll()

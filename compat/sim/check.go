@@ -171,6 +171,7 @@ func (c *checker) holds(p *Part, bb batch.Batch, next kafkaproto.Offset) (kafkap
 	if err := bb.VerifyCRC(); err != nil {
 		return next, err
 	}
+	c.w.names.committed(p.id, bb.LeaderEpoch())
 	truth := c.truth[p.id]
 	return bb.NextOffset(), bb.Each(1<<20, func(rec *batch.Record) (bool, error) {
 		got := seen{string(rec.Value), bb.LeaderEpoch(), bb.CRC(), string(rec.Key), kindOf(bb), bb.ProducerID()}

@@ -32,12 +32,15 @@
 // Scripts add schedules that random faults rarely produce: membership.go, stale_leader.go, pairs.go and lost_state.go.
 // The worlds of outage.go instead have one lasting fault that a guarantee tolerates. In those of full_disks.go unequal
 // disks fill. Those of controllers.go have three dedicated controllers, and in those of distance.go the brokers are far apart.
+// In those of pauses.go a leader pauses for 0.2 to 3 s, all brokers restart one after the other, and clients start meanwhile.
 //
 // # Invariants
 //
 // A failure names one of these:
 //
 //	one-leader    a term has one leader
+//	second-leader no response names another broker for an epoch that may still be current (names.go)
+//	old-epoch     no entry has an epoch below that of a committed record of which its broker must know
 //	committed     records below a high watermark are the same on all brokers and never change; reads stop there
 //	matching      committed Raft entries with the same index are the same on all brokers
 //	watermark     a running broker's high watermark never decreases

@@ -15,7 +15,7 @@ import (
 // outageSeeds is the first seed of the worlds that have one lasting fault instead of many short ones.
 const outageSeeds = 2 * pairSeeds
 
-func (w *World) hasOutage() bool { return w.seed/pairSeeds == 2 || w.hasFullDisks() }
+func (w *World) hasOutage() bool { return w.seed/pairSeeds == 2 || w.hasFullDisks() || w.hasPauses() }
 
 // calm is the mood of a world with an outage: light load, no other fault, and no setting changes.
 var calm = Mood{Name: "outage", Produce: 60, Sync: 1000, Upkeep: 50, Again: -1000}
@@ -46,6 +46,10 @@ func (w *World) endure() {
 	w.steps(50 + w.rng.IntN(50))
 	if w.hasFullDisks() {
 		w.fillDisks()
+		return
+	}
+	if w.hasPauses() {
+		w.pauseAndRestart()
 		return
 	}
 	kinds := uint64(len(outages))

@@ -144,7 +144,12 @@ func (f *frontend) close() {
 // request sends a request to a serving broker. done receives nil if the broker closes the connection without a response,
 // and is never called if the broker crashes.
 func (b *Broker) request(req kmsg.Request, done func(kmsg.Response)) {
-	const sizeBytes, headerBytes = 4, 5 // all versions in use are flexible
+	const sizeBytes = 4
+	headerBytes := 4
+	if req.IsFlexible() {
+		headerBytes++
+	}
+
 	produce, isProduce := req.(*kmsg.ProduceRequest)
 	frame := new(kmsg.RequestFormatter).AppendRequest(nil, req, 0)
 	b.front.submit(frame[sizeBytes:], isProduce && produce.TransactionID != nil, func(data []byte) {
@@ -156,6 +161,7 @@ func (b *Broker) request(req kmsg.Request, done func(kmsg.Response)) {
 		if err := resp.ReadFrom(data[sizeBytes+headerBytes:]); err != nil {
 			b.w.fail("protocol", "%s sends a malformed %T: %v", b, resp, err)
 		}
+		b.w.names.response(b, resp)
 		done(resp)
 	})
 }

@@ -226,7 +226,7 @@ func (w *World) joinAll() {
 // disks lets some of the disks finish what they were given.
 func (w *World) disks() {
 	for _, b := range w.brokers {
-		if !b.up || b.stalled && !w.healing {
+		if !b.up || b.paused() || b.stalled && !w.healing {
 			continue
 		}
 		switch {

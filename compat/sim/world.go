@@ -38,6 +38,7 @@ type World struct {
 	meta      *Part
 	newest    *meta.Image // that anybody has seen
 	check     checker
+	names     *names
 	mood      Mood
 	healing   bool
 	slow      kafkaproto.NodeID // whose packets take long; 0: nobody's
@@ -193,6 +194,7 @@ func New(t testing.TB, seed uint64) *World {
 	w.net.Fate = w.fate
 	w.digest = fnv.New64a()
 	w.check.init(w)
+	w.names = newNames(w)
 	w.newest = meta.Empty()
 	brokers := 3 + w.rng.IntN(3)
 	if w.scripted() {
@@ -202,8 +204,9 @@ func New(t testing.TB, seed uint64) *World {
 		brokers = min(brokers, 4) + dedicatedControllers
 	}
 	for i := range brokers {
-		w.brokers = append(w.brokers, &Broker{w: w, node: kafkaproto.NodeID(i + 1), disk: vfs.PowerLoss(seed*31 + uint64(i)),
-			clock: skewed{w, 1 + float64(w.rng.IntN(2*w.mood.Skew+1)-w.mood.Skew)/1000}})
+		b := &Broker{w: w, node: kafkaproto.NodeID(i + 1), disk: vfs.PowerLoss(seed*31 + uint64(i))}
+		b.clock = skewed{w: w, b: b, rate: 1 + float64(w.rng.IntN(2*w.mood.Skew+1)-w.mood.Skew)/1000}
+		w.brokers = append(w.brokers, b)
 	}
 	topics := 1 + w.rng.IntN(4)
 	if w.hasOutage() {
@@ -306,6 +309,9 @@ func (w *World) fate(p transport.Packet) transport.Fate {
 	if w.drop != nil && p.Kind == transport.PacketRaft && w.drop(p) {
 		return transport.Fate{}
 	}
+	if left := w.pauseLeft(p); left > 0 {
+		return transport.Fate{Delays: []time.Duration{left}}
+	}
 	w.atWord(p)
 	delay := func() time.Duration { return time.Duration(w.rng.IntN(400)) * time.Microsecond }
 	if w.healing {
@@ -395,6 +401,7 @@ func (w *World) pass(d time.Duration) {
 // led hears of a leader.
 func (w *World) led(node kafkaproto.NodeID, id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch) {
 	w.check.led(node, id, epoch)
+	w.names.led(node, leaderKey{id, epoch})
 }
 
 // forget drops what was known of a broker that has crashed.

@@ -32,6 +32,18 @@ func rule(name, knob string) mutant {
 		direct("log/store", "TestRules")}
 }
 
+// guessWhere makes Metadata name the likely leader with the last epoch at once, for an entry that meets a condition.
+func guessWhere(condition string) string {
+	return `for _, t := range m.Topics {
+		for _, e := range t.Entries {
+			if e.Electing && ` + condition + ` {
+				return Decision{Guesses: []Guess{{e.At, Leader{e.Likely(), e.Last.Term}}}}
+			}
+		}
+	}
+	if d, waits := m.wait(); waits {`
+}
+
 // mutants are the bugs that a cluster's log must not have.
 var mutants = []mutant{
 	{"acknowledged before the sync", "replica/group/flush.go",
@@ -219,6 +231,18 @@ var mutants = []mutant{
 		"p.Member.Up(n) || !p.Quorum()", outages(4)},
 	{"an outdated follower responds as if nothing were new", "cmd/sluice/api/refer_fetch.go", "standing == outdated",
 		"false", outages(4)},
+	{"referral: a guess has the epoch of a leader that may be alive", "cmd/sluice/api/internal/referral/partition.go",
+		"p.Last.Term > 0 && (node == p.Last.Node || p.epochOver())", "p.Last.Term > 0",
+		direct("cmd/sluice/api/internal/referral", "TestMetadataAtAnIsolatedBroker")},
+	{"referral: a paused leader's epoch gets a second leader", "cmd/sluice/api/internal/referral/metadata.go",
+		"	if d, waits := m.wait(); waits {", guessWhere("e.Doubted"), detector{simulator, "TestPauses", 0}},
+	{"referral: a guess after a restart has epoch 0", "cmd/sluice/api/internal/referral/metadata.go",
+		"	if d, waits := m.wait(); waits {", guessWhere("e.Last.Term == 0"), detector{simulator, "TestPauses", 0}},
+	{"referral: a hint names a follower for a paused leader", "cmd/sluice/api/internal/referral/hint.go",
+		"	ledHere := ", "	if p.Doubted {\nreturn Leader{p.Likely(), p.Last.Term}, true\n}\nledHere := ",
+		detector{simulator, "TestPauses", 0}},
+	{"referral: every client gets a guess after the wait", "cmd/sluice/api/internal/referral/metadata.go",
+		" || !m.Client.Is(NeedsGuess):", ":", direct("cmd/sluice/api/internal/referral", "TestMetadataDuringAnElection")},
 	{"an election times out while votes wait for a disk", "replica/group/group.go", "	g.tickRaft()\n", "	g.rn.Tick()\n", outages(12)},
 	{"pairs: a listed group without an offset starts where its client chooses", "cmd/sluice/internal/features/acked/resume.go",
 		"	if r == nil || r.env.Controller.Image().FeatureLevel() < feature.Level8 {", "	if true {", pairs("alone/kill")},
