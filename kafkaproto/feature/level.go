@@ -33,6 +33,8 @@ const (
 	Level9 Level = 9
 	// Level10 adds the rules and formats of release 0.8.
 	Level10 Level = 10
+	// Level11 adds the formats of release 0.10.
+	Level11 Level = 11
 )
 
 // summaries is the table of levels. A released level never changes.
@@ -52,6 +54,7 @@ var summaries = [...]string{
 
 	Level10: "internal topics with at least the replicas that their settings ask for; wider windows for snapshots; " +
 		"preferred racks for leaders; replication through the bucket",
+	Level11: "protected topics",
 }
 
 // Newest returns the highest level that this release supports.

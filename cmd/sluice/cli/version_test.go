@@ -9,7 +9,7 @@ import (
 // TestVersion names the build, the on-disk format and the level of Kafka's API.
 func TestVersion(t *testing.T) {
 	f := offline(t)
-	if out := f.ok("", "version"); out != "sluice "+version()+", on-disk format 10, Kafka API level 4.4\n" {
+	if out := f.ok("", "version"); out != "sluice "+version()+", on-disk format 11, Kafka API level 4.4\n" {
 		t.Errorf("version: %q", out)
 	}
 	if flag, verb := f.ok("", "--version"), f.ok("", "version"); flag != verb {
