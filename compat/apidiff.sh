@@ -28,11 +28,16 @@ apidiff=$1 module=$("${GO:-go}" list -m) work=$(mktemp -d) status=0
 trap 'rm -rf "$work"' EXIT
 "$apidiff" -m -w "$work/current" "$module"
 for base in "${@:2}"; do
-  git archive --prefix="$base/" "$base" | tar -x -C "$work"
-  # With the flags of compat/cluster/release.go, so that the release is compiled once.
-  (cd "$work/$base" && GOFLAGS="${GOFLAGS:-} '-gcflags=$module/...=-l -dwarf=false'" "$apidiff" -m -w "$work/released" "$module")
+  # A release never changes, so its API is kept beside the tool that wrote it.
+  released=$(dirname "$apidiff")/$("${GO:-go}" env GOVERSION)-$base.api
+  if [ ! -s "$released" ]; then
+    git archive --prefix="$base/" "$base" | tar -x -C "$work"
+    # With the flags of compat/release.sh, so that the release is compiled once.
+    (cd "$work/$base" && GOFLAGS="${GOFLAGS:-} '-gcflags=$module/...=-l -dwarf=false'" "$apidiff" -m -w "$released.$$" "$module")
+    mv "$released.$$" "$released"
+  fi
   # apidiff exits with 0 whatever it finds.
-  changes=$("$apidiff" -m -incompatible "$work/released" "$work/current" 2> >(grep -v "^Ignoring internal package" >&2) | drop_moves)
+  changes=$("$apidiff" -m -incompatible "$released" "$work/current" 2> >(grep -v "^Ignoring internal package" >&2) | drop_moves)
   if [ -n "$changes" ]; then
     printf 'incompatible API changes since %s:\n%s\n' "$base" "$changes"
     status=1

@@ -93,10 +93,5 @@ func Main(m *testing.M) int {
 	if built.dir != "" {
 		os.RemoveAll(built.dir)
 	}
-	for i := range releases {
-		if dir := releases[i].dir; dir != "" {
-			os.RemoveAll(dir)
-		}
-	}
 	return code
 }

@@ -5,21 +5,22 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 )
 
-// release is a released commit, and the build of it that the tests of one process share. Main removes its directory.
+// release is a released commit, and its binary.
 type release struct {
 	commit string
 	// variable names the environment variable that points to a prebuilt binary.
 	variable string
 
-	once      sync.Once
-	dir, path string
-	err       error
-	built     atomic.Bool // path is set
+	once  sync.Once
+	path  string
+	err   error
+	built atomic.Bool // path is set
 }
 
 // releases has the commits of RELEASED in the Makefile. Release 0.n is at index n-1.
@@ -32,13 +33,11 @@ var releases = [...]release{
 	{commit: "b9282887", variable: "SLUICE_RELEASE_06_BIN"},
 	{commit: "65430c51", variable: "SLUICE_RELEASE_07_BIN"},
 	{commit: "ffb3d521", variable: "SLUICE_RELEASE_08_BIN"},
+	{commit: "3bcef3ec", variable: "SLUICE_RELEASE_09_BIN"},
 }
 
-// releaseFlags shorten the compilation of a release. compat/apidiff.sh has the same, so the two share what is compiled.
-const releaseFlags = "-gcflags=github.com/sluicelog/sluice/...=-l -dwarf=false"
-
-// ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. It builds the binary from git
-// history on first use, unless SLUICE_RELEASED_BIN is set.
+// ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. compat/release.sh builds it
+// from git history and keeps it for later runs, unless SLUICE_RELEASED_BIN is set.
 func ReleasedBinary(t testing.TB) string {
 	t.Helper()
 	return releases[0].binary(t)
@@ -79,8 +78,8 @@ func (r *release) binary(t testing.TB) string {
 	r.once.Do(func() {
 		if path := os.Getenv(r.variable); path != "" {
 			r.path, r.err = filepath.Abs(path)
-		} else if r.dir, r.err = os.MkdirTemp("", "sluice-released-"); r.err == nil {
-			r.path, r.err = buildReleased(r.dir, r.commit)
+		} else {
+			r.path, r.err = buildReleased(r.commit)
 		}
 	})
 	if r.err != nil {
@@ -102,21 +101,16 @@ func releaseEnv(binary string) []string {
 	return nil
 }
 
-func buildReleased(dir, commit string) (string, error) {
-	archive, binary := filepath.Join(dir, "source.tar"), filepath.Join(dir, "sluice")
-	for _, line := range [][]string{
-		{"git", "-C", Root(), "archive", "-o", archive, commit},
-		{"tar", "-xf", archive},
-		// With -trimpath the build cache is independent of the temporary directory.
-		{"go", "build", "-trimpath", "-buildvcs=false", releaseFlags, "-o", binary, "./cmd/sluice"},
-	} {
-		command := exec.Command(line[0], line[1:]...)
-		command.Dir, command.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
-		if out, err := command.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%s: %w\n%s", command, err, out)
-		}
+func buildReleased(commit string) (string, error) {
+	var output strings.Builder
+	command := exec.Command("bash", filepath.Join(Root(), "compat", "release.sh"), commit)
+	command.Stderr = &output
+
+	path, err := command.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", command, err, &output)
 	}
-	return binary, nil
+	return strings.TrimSpace(string(path)), nil
 }
 
 // SetBinary selects the binary for the broker's next start.
