@@ -8,19 +8,20 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/history"
+	"github.com/sluicelog/sluice/compat/internal/seed"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
 // The amounts are seconds of faults.
 
 func TestThree(t *testing.T) {
-	run(t, layout{brokers: 3, tiered: true}, tier.Of(t, 50, uint64(time.Now().Unix())))
+	run(t, layout{brokers: 3, tiered: true}, tier.Of(t, 50, seed.OfCommit()))
 }
 
-func TestFive(t *testing.T) { run(t, layout{brokers: 5}, tier.Of(t, 40, uint64(time.Now().Unix()))) }
+func TestFive(t *testing.T) { run(t, layout{brokers: 5}, tier.Of(t, 40, seed.OfCommit())) }
 
 func TestDedicatedControllers(t *testing.T) {
-	run(t, layout{controllers: 3, brokers: 3}, tier.Of(t, 25, uint64(time.Now().Unix())))
+	run(t, layout{controllers: 3, brokers: 3}, tier.Of(t, 25, seed.OfCommit()))
 }
 
 // run has a cluster live through faults, one after the other, and checks what its clients saw.

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/history"
+	"github.com/sluicelog/sluice/compat/internal/seed"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
 // TestTwoReplicas requires partitions with two replicas to accept writes during any fault of one broker, and to lose no
 // acknowledged record during any fault at all.
 func TestTwoReplicas(t *testing.T) {
-	amount := tier.Of(t, 25, uint64(time.Now().Unix()))
+	amount := tier.Of(t, 25, seed.OfCommit())
 	w := newWorld(t, 3, amount.Seed, history.Options{Writers: 4, Members: 2, Readers: 1, Rate: 100})
 	w.sluice("topic", "alter", "lasting", "-c", "min.insync.replicas=1")
 	w.sluice("topic", "set-replicas", "lasting", "2", "--wait")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/history"
+	"github.com/sluicelog/sluice/compat/internal/seed"
 	"github.com/sluicelog/sluice/compat/transactions"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
@@ -59,7 +60,7 @@ func checkTransactions(t *testing.T, l *transactions.Load, seconds uint64, heale
 
 // TestTransactions has three brokers live through faults as TestThree does, with transactions going on.
 func TestTransactions(t *testing.T) {
-	amount := tier.Of(t, 40, uint64(time.Now().Unix()))
+	amount := tier.Of(t, 40, seed.OfCommit())
 	w := newWorld(t, 3, amount.Seed, history.Options{Writers: 1, Members: 1, Rate: 50})
 	l := startTransactions(t, w.seeds, 3, amount.Seed)
 	w.live(time.Duration(amount.Amount)*time.Second, w.round, func(faults int, longest silence) {
@@ -73,7 +74,7 @@ func TestTransactions(t *testing.T) {
 
 // TestTransactionsAlone kills, pauses and stops the only broker.
 func TestTransactionsAlone(t *testing.T) {
-	amount := tier.Of(t, 20, uint64(time.Now().Unix()))
+	amount := tier.Of(t, 20, seed.OfCommit())
 	b := cluster.Start(t, cluster.Options{Overrides: []string{"auto.create.topics.enable=false", "log.segment.bytes=1048576",
 		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4", "group.initial.rebalance.delay.ms=0"}})
 	l := startTransactions(t, []string{b.Address()}, 1, amount.Seed)

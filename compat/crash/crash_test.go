@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/history"
+	"github.com/sluicelog/sluice/compat/internal/seed"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -23,7 +24,7 @@ func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 // its seed which moments.
 func TestKillUnderLoad(t *testing.T) {
 	t.Parallel()
-	run := tier.Of(t, 25, uint64(time.Now().Unix()))
+	run := tier.Of(t, 25, seed.OfCommit())
 	r := &killRun{t: t, rng: rand.New(rand.NewPCG(run.Seed, 1)), b: cluster.Start(t, cluster.Options{Overrides: []string{
 		"sluice.durability=strict", "auto.create.topics.enable=false", "log.segment.bytes=1048576",
 		"offsets.topic.segment.bytes=1048576", "log.cleaner.backoff.ms=1000", "group.initial.rebalance.delay.ms=0",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/seed"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
@@ -65,7 +66,7 @@ func report(t *testing.T, found []Violation) {
 // TestThreeBrokersOnBinary: coordinators and leaders die and move while transactions go on. The amount is how often.
 func TestThreeBrokersOnBinary(t *testing.T) {
 	t.Parallel()
-	run := tier.Of(t, 2, uint64(time.Now().Unix()))
+	run := tier.Of(t, 2, seed.OfCommit())
 	brokers := cluster.StartSeveral(t, 3, cluster.Options{Overrides: append(slices.Clone(settings),
 		"default.replication.factor=3", "min.insync.replicas=2")})
 	o := Options{Seed: run.Seed, Writers: 3, Old: 1, Copiers: 2, Timeout: 4 * time.Second, Pause: 50 * time.Millisecond}

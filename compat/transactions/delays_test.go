@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/seed"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
@@ -212,7 +213,7 @@ func delayed(t *testing.T, run tier.Run, o Options) []Violation {
 // later one. Clients of version 2 see nothing of it.
 func TestDelayedRequests(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		report(t, delayed(t, tier.Of(t, 4, uint64(time.Now().Unix())), Options{Writers: 4, Copiers: 1}))
+		report(t, delayed(t, tier.Of(t, 4, seed.OfCommit()), Options{Writers: 4, Copiers: 1}))
 	})
 }
 
@@ -224,7 +225,7 @@ func TestDelayedRequestsOfOldClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		open := map[string]int{"aborted read": 0, "early read": 0, "late": 0, "lost": 0, "torn": 0}
 		var others []Violation
-		for _, v := range delayed(t, tier.Of(t, 4, uint64(time.Now().Unix())), Options{Writers: 4, Old: 4}) {
+		for _, v := range delayed(t, tier.Of(t, 4, seed.OfCommit()), Options{Writers: 4, Old: 4}) {
 			if _, ok := open[v.Rule]; ok {
 				open[v.Rule]++
 			} else {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/seed"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
@@ -64,14 +65,14 @@ func TestTransfers(t *testing.T) {
 	pg := startPostgres(t)
 	o := options
 	o.Overrides = append([]string{"sluice.http.listeners="}, o.Overrides...)
-	prove(t, pg, tier.Of(t, 20, uint64(time.Now().Unix())), cluster.Start(t, o))
+	prove(t, pg, tier.Of(t, 20, seed.OfCommit()), cluster.Start(t, o))
 }
 
 // TestTransfersOfSeveral does the same with three brokers: the one that is killed coordinates the transaction, or
 // leads a partition of it.
 func TestTransfersOfSeveral(t *testing.T) {
 	pg := startPostgres(t)
-	prove(t, pg, tier.Of(t, 5, uint64(time.Now().Unix())), cluster.StartSeveral(t, 3, options)...)
+	prove(t, pg, tier.Of(t, 5, seed.OfCommit()), cluster.StartSeveral(t, 3, options)...)
 }
 
 func newWorld(t *testing.T, pg *postgres, service string, brokers ...*cluster.Broker) *world {
