@@ -38,7 +38,8 @@ CLUSTER := $(addprefix ./compat/,combination operations queues security mirror s
 E2E := $(addprefix ./compat/,console rolling crash diff docs) ./cmd/sluice/internal/features/objects/objectstore
 # These take the built binary to its limits of memory and size.
 LIMITS := $(addprefix ./compat/,memory scale)
-PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER) $(E2E) $(LIMITS)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
+# make verify runs compat/tidy.
+PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER) $(E2E) $(LIMITS) ./compat/tidy),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
 
 # The tests of CLUSTER that also run under the race detector: a pattern, and the packages in which it matches.
 RACE_SAMPLE := ShareGroupsSurviveKills|TestQueueCommands|StandbyTakesOver|SecuredMirror|UploadsSurviveKilledLeaders|RestoreAfterFailures|TestFailover
@@ -54,16 +55,22 @@ KAFKA ?= $(abspath compat/kafka/kafka)
 
 FUZZTIME ?= 20s
 
+# Some tests mostly wait, so make test runs one more package than there are cores.
+TEST_JOBS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
+# CI raises this, because it runs make cluster at idle priority.
+CLUSTER_TIMEOUT ?= 20m
+
 # Property tests draw the same cases in every run. RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
 
 # The broker, its tests and vet share what is compiled. Debug information and the compiler's garbage collector would add a third
 # to the time. Stack traces and profiles do not need that information; for a debugger, use go build.
-# Each compiler may take 1 GiB. The caller's GOFLAGS win, so GOFLAGS=-toolexec=env or -p=1 builds in less memory.
+# Each compiler may take 1 GiB. The caller's GOFLAGS win, so GOFLAGS=-toolexec=env or -p=1 builds in less memory
+# (for make test, TEST_JOBS=1).
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-distance bench-zones bench-age bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-distance bench-zones bench-age bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -78,12 +85,12 @@ run: build ## a broker on localhost:9092 that keeps its data
 # Most tests have small heaps, so the garbage collector would run all the time.
 test race: export GOGC ?= 400
 test: ## the tests that need only Go, with whole clusters for the main job (FULL=1 for all seeds of the randomized ones)
-	@$(TEST) $(if $(FULL),,-short) $(PACKAGES)
+	@$(TEST) -p $(TEST_JOBS) $(if $(FULL),,-short) $(PACKAGES)
 
 cluster: ## the features on whole clusters, in process and in virtual time
 	@export SLUICE_BIN=only-tests-named-OnBinary-may-use-it; \
-	$(TEST) -count=1 -timeout 20m -skip OnBinary $(CLUSTER); status=$$?; \
-	$(TEST) -count=1 -timeout 20m -run InBubble ./compat/console && exit $$status
+	$(TEST) -count=1 -timeout $(CLUSTER_TIMEOUT) -skip OnBinary $(CLUSTER); status=$$?; \
+	$(TEST) -count=1 -timeout $(CLUSTER_TIMEOUT) -run InBubble ./compat/console && exit $$status
 
 WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WEED=$(SLUICE_WEED)
 E2E_TEST = $(WITH_STORES) SLUICE_NGINX=$(SLUICE_NGINX) SLUICE_BIN=$(abspath $(BIN)) $(TEST) -count=1 -parallel 4 -timeout 20m
@@ -178,6 +185,9 @@ lint-new: $(LINT) ## golangci-lint on the files added since the first release
 
 apidiff: $(APIDIFF) ## check that the exported Go API is compatible with the latest release, and so with each
 	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(lastword $(RELEASED))
+
+releases: ## build the releases that make upgrade runs, 0.5 and the latest, unless they are under ~/.cache/sluice
+	GO="$(GO)" compat/release.sh $(lastword $(RELEASED)) $(word 5,$(RELEASED))
 
 upgrade: build ## rolling upgrade from the latest release and rollback, under load; opens the data of every release
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 15m ./compat/upgrade
