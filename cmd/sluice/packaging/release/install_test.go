@@ -56,10 +56,18 @@ func TestGoInstall(t *testing.T) {
 	install.Env = append(install.Environ(), "GOBIN="+dir+"/bin", "GOMODCACHE="+dir+"/modules", "GONOPROXY="+module, "GOSUMDB=off",
 		"GOPROXY=file://"+tool(t, "go", "env", "GOMODCACHE")+"/cache/download", "GIT_ALLOW_PROTOCOL=file",
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+dir+"/sluice.git.insteadOf", "GIT_CONFIG_VALUE_0=https://"+module)
+	install.Env = append(install.Env, "CGO_ENABLED=1") // the default where a C compiler exists
+	install.Env = append(install.Env, readmeInstallVariables(t)...)
 	tool(t, "go", "-C", checkout.root, "mod", "download")
 	succeed(t, install)
+	contains(t, tool(t, "go", "version", "-m", dir+"/bin/sluice"), "CGO_ENABLED=0")
 	contains(t, tool(t, dir+"/bin/sluice", "version"), version)
 	serveFrom(t, dir+"/bin")
+}
+
+// readmeInstallVariables returns the assignments before the README's go install.
+func readmeInstallVariables(t *testing.T) []string {
+	return strings.Fields(tool(t, "sed", "-n", "s/ go install .*@latest$//p", checkout.root+"/README.md"))
 }
 
 // newSystem returns a host whose root directory has copies of the programs that installing a package needs.
