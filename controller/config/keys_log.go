@@ -241,6 +241,10 @@ var logKeys = []Key{
 			"and dead letters are accepted down to a quarter. The rest is for the journal and internal topics.",
 	},
 	{
+		Name: ProtectionKey, Type: Bool, Default: "false", Ours: true, Update: Anywhere, FeatureLevel: 11,
+		Doc: "The default for topics. Set it cluster-wide, or alike on all brokers and controllers. See `sluice docs develop/topics`.",
+	},
+	{
 		Name: "sluice.durability", Type: String, Default: "strict",
 		Valid: oneOf("strict", "relaxed"), Update: Anywhere, Ours: true,
 		Doc: "'strict' syncs a record to disk before acks=all succeeds and before consumers see it. 'relaxed' does " +

@@ -265,6 +265,12 @@ var topicKeys = []Key{
 		Aliases: []Alias{{Name: "sluice.compression.validate"}}, Doc: docValidate,
 	},
 	{
+		Name: ProtectionKey, Type: Bool, Default: "false", Ours: true, FeatureLevel: 11,
+		Aliases: []Alias{{Name: ProtectionKey}},
+		Doc: "If true, the topic cannot be deleted, and its retention and cleanup policy cannot be changed to delete more. " +
+			"See `sluice docs develop/topics`.",
+	},
+	{
 		Name: "sluice.durability", Type: String, Default: "strict", Valid: oneOf("strict", "relaxed"),
 		Aliases: []Alias{{Name: "sluice.durability"}}, Ours: true,
 		Doc: "'strict' syncs a record to disk before acks=all succeeds and before consumers see it. 'relaxed' does " +

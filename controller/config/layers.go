@@ -105,7 +105,7 @@ func (l *Layers) TopicText(name string, overrides map[string]string) (value stri
 	if !ok {
 		return "", false
 	}
-	if v, ok := l.aliasText(k.Aliases); ok && !compactsTiered(name, v, overrides) {
+	if v, ok := l.aliasText(k.Aliases); ok && !compactsTiered(name, v, overrides) && !protectsView(name, overrides) {
 		return v, true
 	}
 	return k.Default, !k.Null

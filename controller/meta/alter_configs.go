@@ -51,6 +51,18 @@ func (e *execution) alter(r AlterResource, replace bool) (Record, error) {
 	if err := checkOps(r.Ops, replace); err != nil {
 		return nil, err
 	}
+
+	record, err := e.alterResource(r, replace)
+	if err == nil {
+		err = e.checkProtection(r, record)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return record, nil
+}
+
+func (e *execution) alterResource(r AlterResource, replace bool) (Record, error) {
 	switch r.Type {
 	case ResourceTopic:
 		return e.alterTopic(r, replace)

@@ -41,6 +41,8 @@ func (e *execution) deleteTopics(c DeleteTopics) Result {
 			row.Err = err
 		case !e.layers.BrokerFlag("delete.topic.enable"):
 			row.Err = kafkaproto.Faultf(kerr.TopicDeletionDisabled, "delete.topic.enable is false")
+		case e.protects(t):
+			row.Err = protectedTopic(t.Name, "it cannot be deleted")
 		default:
 			row.Name, row.ID = t.Name, t.ID
 			e.remove(t)

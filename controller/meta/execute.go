@@ -129,6 +129,8 @@ type execution struct {
 	records []Record
 	removed map[kafkaproto.TopicID]bool // topics
 
+	progress progress
+
 	groupConfigGrowth int // bytes that the command has added to the group settings
 	newSubscriptions  int // client metrics subscriptions that the command has added
 	topicUsage        map[string]topicUsage

@@ -91,7 +91,8 @@ func overridesFor(described []kmsg.DescribeConfigsResponseResourceConfig, defaul
 	for name, c := range all {
 		key, known := config.TopicKey(name)
 		explicit := c.Source == kmsg.ConfigSourceDynamicTopicConfig
-		local := config.IsTieringKey(name) || name == config.LeaderRacksKey // this cluster has its own bucket and racks
+		// This cluster has its own bucket and racks, and the source must not lift a protection here.
+		local := config.IsTieringKey(name) || name == config.LeaderRacksKey || name == config.ProtectionKey
 		if known && (key.Inert || local) || !explicit && !all.follows(name, defaults[name]) {
 			continue
 		}
