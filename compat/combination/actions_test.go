@@ -89,9 +89,22 @@ func (w *world) trim() {
 		if w.standby != nil { // A mirror stops if its source deletes what it has not copied.
 			w.Poll("the mirror to copy "+p.String(), func() bool { return w.offsets(w.standby.Site, (*kadm.Client).ListEndOffsets)[p] >= before })
 		}
-		w.do(fmt.Sprintf("topic trim %s -p %d --to %d --yes", p.topic, p.number, before))
+		w.unprotected(t, fmt.Sprintf("topic trim %s -p %d --to %d --yes", p.topic, p.number, before))
 		w.locked(func() { w.ledger.trim(p, before) })
 	}
+}
+
+// unprotected runs a command that the protection of a topic would reject, and lifts the protection meanwhile.
+func (w *world) unprotected(t topic, line string) {
+	if t.settings[config.ProtectionKey] != "true" {
+		w.do(line)
+		return
+	}
+
+	w.do("topic alter " + t.name + " -c " + config.ProtectionKey + "=false")
+	w.log("sluice %s", line)
+	w.Await("", line) // Brokers apply a setting at different times.
+	w.do("topic alter " + t.name + " -c " + config.ProtectionKey + "=true")
 }
 
 func (w *world) restart() {

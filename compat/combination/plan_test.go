@@ -72,6 +72,7 @@ var topicSettings = []setting{
 	{"sluice.two.replica.failover", []string{"true", "false", unset}, nil},
 	{config.LeaderRacksKey, []string{"zone-1,zone-2", "zone-1,zone-2", unset, unset, unset}, nil},
 	{config.ReplicationPathKey, []string{"bucket", "bucket", "bucket", "direct", unset, unset, unset}, nil},
+	{config.ProtectionKey, []string{"true", unset, unset}, nil},
 	{"sluice.durability", []string{"relaxed", "strict", unset}, nil},
 	{"flush.messages", []string{"1", "10", unset}, is("sluice.durability", "relaxed")},
 	{"flush.ms", []string{"200", unset}, is("sluice.durability", "relaxed")},

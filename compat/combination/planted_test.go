@@ -37,7 +37,7 @@ func TestPlantedFaults(t *testing.T) {
 		w.Stop()
 		restore := w.BackUp(w.Path(1))
 		w.Start()
-		w.do(fmt.Sprintf("topic trim %s -p 0 --to end --yes", first.topic))
+		w.unprotected(w.topics[i], fmt.Sprintf("topic trim %s -p 0 --to end --yes", first.topic))
 		finds(w.audit(), missing, first.String())
 		w.ledger.trim(first, 1<<62)
 		w.require(w.audit())

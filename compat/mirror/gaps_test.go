@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -183,4 +184,27 @@ func blankID(client net.Conn, address string, id *atomic.Pointer[[16]byte]) {
 			_, err = client.Write(slices.Concat(size, frame))
 		}
 	}
+}
+
+// A mirror neither copies the protection of a topic, nor deletes more of a topic that the standby protects.
+func TestMirrorKeepsAProtectedTopic(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		old := startSite(t, 1)
+		s := startSite(t, 3, "sluice.deletion.protection=true")
+		old.Sluice("topic create orders -p 1 -c sluice.deletion.protection=false")
+		old.write(old.kafka, "orders", 0, 10)
+		s.Sluice("mirror create m --from " + old.Bootstrap)
+		s.awaitCopy(old, "orders")
+		s.Expect(4, "sluice.deletion.protection", "topic delete orders --yes")
+
+		old.Sluice("topic alter orders -c retention.ms=86400000 --yes")
+		s.Poll("the status to name the setting", func() bool {
+			return strings.Contains(s.Try("mirror status m").Stdout, "sluice.deletion.protection")
+		})
+		old.write(old.kafka, "orders", 0, 10)
+		s.awaitCopy(old, "orders")
+
+		s.Sluice("topic alter orders -c sluice.deletion.protection=false")
+		s.Await("86400000", "config get topic orders retention.ms")
+	})
 }

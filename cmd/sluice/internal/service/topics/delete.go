@@ -43,6 +43,11 @@ func PlanDelete(ctx context.Context, c *service.Client, names []string) ([]Loss,
 	if err != nil {
 		return nil, err
 	}
+	for _, d := range details {
+		if err := d.requireUnprotected("deleted"); err != nil {
+			return nil, err
+		}
+	}
 	views, err := Views(ctx, c)
 	if err != nil {
 		return nil, err

@@ -30,6 +30,8 @@ type Detail struct {
 	PartitionList []Partition `json:"partition_list"`
 	Config        []Setting   `json:"config"`
 	LateExpiry    *LateExpiry `json:"-"`
+
+	protected bool
 }
 
 // Setting is an effective setting of a topic.
@@ -152,6 +154,8 @@ func (d *Detail) addSettings(configs []kmsg.DescribeConfigsResponseResourceConfi
 			d.ViewOf, d.Records, d.SizeBytes = s.Value, nil, nil
 		case s.Name == "cleanup.policy":
 			d.Policy = s.Value
+		case s.Name == config.ProtectionKey:
+			d.protected = s.Value == "true"
 		}
 		if defaults || entry.Source == kmsg.ConfigSourceDynamicTopicConfig {
 			d.Config = append(d.Config, s)

@@ -36,6 +36,9 @@ func PlanTrim(ctx context.Context, c *service.Client, topic string, partitions [
 		return nil, service.Codef(service.Conflict, kerr.PolicyViolation,
 			"topic %q cannot be trimmed: it is a view, or its cleanup.policy lacks delete", topic)
 	}
+	if err := details[0].requireUnprotected("trimmed"); err != nil {
+		return nil, err
+	}
 	spans, err := offsets.Resolve(ctx, c, offsets.Query{Topics: []string{topic}, Partitions: partitions, Range: offsets.Range{From: to}})
 	if err != nil {
 		return nil, err

@@ -1,0 +1,106 @@
+package operations
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+const protection = "sluice.deletion.protection"
+
+// TestProtectedTopic tries each way to delete a topic or its records.
+//
+// Dynamic settings: sluice.deletion.protection.
+func TestProtectedTopic(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		audit := filepath.Join(t.TempDir(), "audit.log")
+		s := emptySite(t, 3, "sluice.audit.log.file="+audit)
+		s.Sluice("topic create orders -p 1 -r 3 -c " + protection + "=true")
+		s.Sluice("topic create scratch -p 1 -r 3")
+		s.Produce("orders", 0, 10)
+
+		manifest := filepath.Join(t.TempDir(), "cluster.yaml")
+		s.Must(os.WriteFile(manifest, []byte("topics: [{name: orders, config: {retention.ms: 1}}]"), 0o600))
+		for _, line := range []string{
+			"topic delete orders --dry-run",
+			"topic delete orders scratch --yes",
+			"topic trim orders --to end --yes",
+			"topic alter orders -c retention.ms=1 --yes",
+			"topic alter orders -c cleanup.policy=compact --yes",
+			"topic alter orders -c retention.ms=1 -c " + protection + "=false --yes",
+			"config set broker log.retention.ms=1 --yes",
+			"config set broker 2 log.retention.bytes=1 --yes",
+			"apply --yes -f " + manifest,
+		} {
+			s.Expect(4, protection, line)
+		}
+		s.Await(`^orders\n$`, "topic list -o name")
+
+		for _, request := range [][3]string{
+			{http.MethodDelete, "/api/v1/topics/orders"},
+			{http.MethodPost, "/api/v1/topics/orders/trim", `{"to":"end"}`},
+			{http.MethodGet, "/topics/orders/delete"},
+		} {
+			status, text, err := site.Request(request[0], s.Brokers[0].HTTP()+request[1], request[2])
+			if err != nil || status != http.StatusConflict || !strings.Contains(text, protection) {
+				t.Errorf("%v: status %d, %v: %.300s", request, status, err, text)
+			}
+		}
+
+		for _, b := range s.Brokers {
+			b.Kill()
+		}
+		s.Start()
+		s.Healthy()
+
+		admin := kadm.NewClient(s.Connect())
+		deleted, _ := admin.DeleteTopic(t.Context(), "orders")
+		if !errors.Is(deleted.Err, kerr.PolicyViolation) || !strings.Contains(deleted.ErrMessage, protection) {
+			t.Errorf("DeleteTopics: %+v", deleted)
+		}
+		s.Holds("orders", 0, 10)
+
+		var start kadm.Offsets
+		start.AddOffset("orders", 0, 4, -1)
+		trimmed, err := admin.DeleteRecords(t.Context(), start)
+		s.Must(errors.Join(err, trimmed.Error()))
+		s.Holds("orders", 4, 10)
+
+		s.Sluice("topic alter orders -c " + protection + "=false")
+		s.Await("deleted topic orders", "topic delete orders --yes")
+		s.Poll("the audit event", func() bool {
+			text, _ := os.ReadFile(audit)
+			return strings.Contains(string(text), `SET `+protection+`=\"false\""}`)
+		})
+	})
+}
+
+// The default protects a queue and its dead letters. A deletion that would stop halfway does not begin.
+func TestProtectedQueue(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 3, protection+"=true", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
+		s.Sluice("queue create jobs")
+		s.Sluice("produce jobs", "first")
+		s.Expect(4, "topic jobs.*"+protection, "queue delete jobs --force --yes")
+
+		s.Sluice("topic alter jobs -c " + protection + "=false")
+		s.Eventually(func() error {
+			_, err := s.Match(4, "topic dlq.jobs.*"+protection, "queue delete jobs --force --yes")
+			return err
+		})
+		s.Sluice("produce jobs", "second")
+		s.Expect(0, "first", "consume jobs --share -g jobs -n 2")
+
+		s.Sluice("topic alter dlq.jobs -c " + protection + "=false")
+		s.Await("deleted", "queue delete jobs --force --yes")
+	})
+}
