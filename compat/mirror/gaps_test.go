@@ -195,7 +195,7 @@ func TestMirrorKeepsAProtectedTopic(t *testing.T) {
 		old.write(old.kafka, "orders", 0, 10)
 		s.Sluice("mirror create m --from " + old.Bootstrap)
 		s.awaitCopy(old, "orders")
-		s.Expect(4, "sluice.deletion.protection", "topic delete orders --yes")
+		s.Expect(5, "sluice.deletion.protection", "topic delete orders --yes")
 
 		old.Sluice("topic alter orders -c retention.ms=86400000 --yes")
 		s.Poll("the status to name the setting", func() bool {

@@ -41,7 +41,7 @@ func TestProtectedTopic(t *testing.T) {
 			"config set broker 2 log.retention.bytes=1 --yes",
 			"apply --yes -f " + manifest,
 		} {
-			s.Expect(4, protection, line)
+			s.Expect(5, protection, line)
 		}
 		s.Await(`^orders\n$`, "topic list -o name")
 
@@ -51,7 +51,7 @@ func TestProtectedTopic(t *testing.T) {
 			{http.MethodGet, "/topics/orders/delete"},
 		} {
 			status, text, err := site.Request(request[0], s.Brokers[0].HTTP()+request[1], request[2])
-			if err != nil || status != http.StatusConflict || !strings.Contains(text, protection) {
+			if err != nil || status != http.StatusForbidden || !strings.Contains(text, protection) {
 				t.Errorf("%v: status %d, %v: %.300s", request, status, err, text)
 			}
 		}
@@ -90,11 +90,11 @@ func TestProtectedQueue(t *testing.T) {
 		s := emptySite(t, 3, protection+"=true", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
 		s.Sluice("queue create jobs")
 		s.Sluice("produce jobs", "first")
-		s.Expect(4, "topic jobs.*"+protection, "queue delete jobs --force --yes")
+		s.Expect(5, "topic jobs.*"+protection, "queue delete jobs --force --yes")
 
 		s.Sluice("topic alter jobs -c " + protection + "=false")
 		s.Eventually(func() error {
-			_, err := s.Match(4, "topic dlq.jobs.*"+protection, "queue delete jobs --force --yes")
+			_, err := s.Match(5, "topic dlq.jobs.*"+protection, "queue delete jobs --force --yes")
 			return err
 		})
 		s.Sluice("produce jobs", "second")

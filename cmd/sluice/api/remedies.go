@@ -28,7 +28,7 @@ var remedies = map[*kerr.Error]string{
 	kerr.CorruptMessage:             "check the producer's version, and its network",
 	kerr.InvalidRecord:              "the producer's error names the rule, such as the topic's schema, a missing key or order.strict",
 	kerr.InvalidTimestamp:           "correct the producer's clock, or raise the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms",
-	kerr.PolicyViolation:            "the client's error names the rule: a limit, or a topic that is a view or is mirrored",
+	kerr.PolicyViolation:            "the client's error names the rule: a limit, or a topic that is a view, mirrored or protected",
 	kerr.OffsetOutOfRange:           "the consumer follows its auto.offset.reset; if records expired unread, raise the topic's retention",
 	kerr.OffsetMetadataTooLarge:     "raise offset.metadata.max.bytes",
 	kerr.InvalidSessionTimeout:      "set session.timeout.ms between group.min.session.timeout.ms and group.max.session.timeout.ms",

@@ -14,6 +14,6 @@ func (d *Detail) requireUnprotected(action string) error {
 	if !d.protected {
 		return nil
 	}
-	return service.Codef(service.Conflict, kerr.PolicyViolation,
+	return service.Codef(service.Denied, kerr.PolicyViolation,
 		"topic %s cannot be %s, because it is protected; first set %s=false on it", d.Name, action, config.ProtectionKey)
 }
