@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"math"
@@ -51,7 +52,7 @@ func durationLabel(milliseconds float64) string {
 // The chart's size and the edges of its plot, in pixels.
 const (
 	chartWidth, chartHeight = 860, 492
-	plotLeft, plotRight     = 84, 830
+	plotLeft, plotRight     = 84, 750
 	plotTop, plotBottom     = 104, 380
 )
 
@@ -94,6 +95,7 @@ func drawChart(curves []latencyCurve, cores int, warmUp *warmUpResult) string {
 	c.frame(cores, warmUp)
 	c.axes(rates, levels)
 	c.legend(curves)
+	c.nameLines(curves)
 	for i, curve := range curves {
 		color := curveColors[i%len(curveColors)]
 		c.curve(curve.points, color, chartDashes, func(p latencyPoint) float64 { return p.p99 })
@@ -113,6 +115,7 @@ func (c *chart) frame(cores int, warmUp *warmUpResult) {
 
 	fmt.Fprintf(c, `<text x="24" y="32" font-size="18" font-weight="bold" fill="%s">%s</text>`+"\n", chartInk, title)
 	c.label(24, 54, "start", "Three replicas, TLS, SCRAM and ACLs. Keyed 1 KiB records on 96 partitions, read by a consumer group.")
+	c.label(24, 76, "start", "The client is franz-go, with a linger of 5 ms.")
 	c.label(24, chartHeight-38, "start", fmt.Sprintf(
 		"All brokers and clients share %d cores, so latency under load mostly shows which system needs less CPU.", cores))
 	if warmUp == nil {
@@ -142,29 +145,42 @@ func (c *chart) axes(rates, levels []float64) {
 	c.label((plotLeft+plotRight)/2, plotBottom+44, "middle", "records per second (both axes are logarithmic)")
 }
 
+// legend explains the hollow marker, if the chart has one.
 func (c *chart) legend(curves []latencyCurve) {
-	const y = plotTop - 22
-	x := float64(plotLeft)
-	entry := func(text string) {
-		c.label(x+36, y+5, "start", text)
-		x += 60 + 8*float64(len(text))
+	for _, curve := range curves {
+		if slices.ContainsFunc(curve.points, func(p latencyPoint) bool { return p.behind }) {
+			c.marker(plotRight-4, plotTop-22, chartInk, true)
+			c.label(plotRight+8, plotTop-17, "start", "falls behind")
+			return
+		}
 	}
-	sample := func(color, dashes string) { c.stroke(fmt.Sprintf("%.1f,%d %.1f,%d", x, y, x+28, y), color, dashes) }
+}
 
-	behind := false
+// nameLines writes the name of each line beside its end, in its colour. It moves a name down that would cover another.
+func (c *chart) nameLines(curves []latencyCurve) {
+	const lineHeight = 16
+	type name struct {
+		y           float64
+		text, color string
+	}
+
+	var names []name
 	for i, curve := range curves {
-		sample(curveColors[i%len(curveColors)], "none")
-		entry(curve.system)
-		behind = behind || slices.ContainsFunc(curve.points, func(p latencyPoint) bool { return p.behind })
+		if len(curve.points) == 0 {
+			continue
+		}
+		last := curve.points[len(curve.points)-1]
+		color := curveColors[i%len(curveColors)]
+		names = append(names,
+			name{y: c.y.at(last.p99), text: curve.system + " p99", color: color},
+			name{y: c.y.at(last.p50), text: curve.system + " p50", color: color})
 	}
+	slices.SortStableFunc(names, func(a, b name) int { return cmp.Compare(a.y, b.y) })
 
-	sample(chartInk, "none")
-	entry("p50")
-	sample(chartInk, chartDashes)
-	entry("p99")
-	if behind {
-		c.marker(x+22, y, chartInk, true)
-		entry("falls behind")
+	y := 0.0
+	for _, n := range names {
+		y = max(n.y, y+lineHeight)
+		fmt.Fprintf(c, `<text x="%d" y="%.1f" fill="%s">%s</text>`+"\n", plotRight+8, y+2, n.color, html.EscapeString(n.text))
 	}
 }
 

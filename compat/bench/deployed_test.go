@@ -221,7 +221,7 @@ func TestSavedResultsGiveTableAndChart(t *testing.T) {
 	if err := xml.Unmarshal(text, &svg); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"a<b", "Kafka", "1 ms", "10 s", "20,000", "falls behind"} {
+	for _, want := range []string{"a<b p50", "Kafka p99", "1 ms", "10 s", "20,000", "falls behind"} {
 		if !slices.Contains(svg.Texts, want) {
 			t.Errorf("the chart lacks the label %q: %q", want, svg.Texts)
 		}
