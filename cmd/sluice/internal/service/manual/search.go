@@ -20,6 +20,8 @@ const (
 	synonymShare = 0.7
 	// referenceShare is how much a reference page counts beside a task page.
 	referenceShare = 0.7
+	// programShare is how much an example program counts beside prose. Its identifiers match words by accident.
+	programShare = 0.5
 )
 
 // Match is a page that a search found.
@@ -59,8 +61,11 @@ var (
 		"login auth username credentials: authentication password", "ui gui web: console", "k8s: kubernetes", "fsync flush: sync durability",
 		"crash dead die down broken: fail lost", "later schedule: delay", "s3 offload archive: bucket tier", "behind backlog: lag",
 		"duplicate dedup: idempotence", "timestamp date yesterday: time", "search query: find lookup", "stuck hang: blocked hanging",
+		"prevent accidental: protect",
 	}
 	markup = regexp.MustCompile("\\]\\([^)]*\\)|[[`]|\\*\\*")
+	// program matches a code block in a programming language. Commands count as prose.
+	program = regexp.MustCompile("(?s)```(?:go|java|javascript|js|python)\n.*?```")
 	// comment matches the marks for the tests and generators of the manual.
 	comment = regexp.MustCompile(`(?s)<!--.*?-->`)
 )
@@ -83,6 +88,7 @@ func Search(query string) (matches []Match, err error) {
 		parts[i] = sections(comment.ReplaceAllString(text, ""))
 		for j, s := range parts[i] {
 			parts[i][j].lower = strings.ToLower(s.text)
+			parts[i][j].prose = program.ReplaceAllString(parts[i][j].lower, "")
 		}
 	}
 	terms := weigh(words, slices.Concat(parts...))
@@ -134,11 +140,8 @@ func (p Page) match(parts []section, terms []term) Match {
 	m, best := Match{Page: p, Section: p.Title}, ""
 	for i, s := range parts {
 		m.complete = m.complete || !slices.ContainsFunc(terms, func(t term) bool { return t.count(s.lower) == 0 })
-		var line float64
-		for text := range strings.Lines(s.lower) {
-			line = max(line, score(text, terms, 0))
-		}
-		if sum := 2*score(s.lower, terms, 0.5+float64(len(s.text))/1500) + score(strings.ToLower(s.heading), terms, 0) + line/2; sum > m.score {
+		body := max(bodyScore(s.prose, terms), programShare*bodyScore(s.lower, terms))
+		if sum := body + score(strings.ToLower(s.heading), terms, 0); sum > m.score {
 			if m.score, best = sum, s.text; i > 0 {
 				m.Section = s.heading
 			}
@@ -150,6 +153,15 @@ func (p Page) match(parts []section, terms []term) Match {
 	}
 	m.Excerpt = cmp.Or(excerpt(best, terms), p.Summary)
 	return m
+}
+
+// bodyScore adds the scores of a section's text in lower case, and of its best line.
+func bodyScore(text string, terms []term) float64 {
+	var best float64
+	for line := range strings.Lines(text) {
+		best = max(best, score(line, terms, 0))
+	}
+	return 2*score(text, terms, 0.5+float64(len(text))/1500) + best/2
 }
 
 // score adds the weights of the terms in a text in lower case. As in BM25, a term that occurs half times gets half of its

@@ -59,6 +59,9 @@ func TestCommonQuestions(t *testing.T) {
 		"can I run it on a Mac or on Graviton":     "start/install#tested-platforms",
 		"move the data directory to a bigger disk": "operate/deploy#move-the-data-directory-to-a-bigger-disk",
 		"can I use NFS": "operate/sizing#disks",
+
+		"put a broker in maintenance mode for OS patching": "operate/maintain#maintenance-mode-such-as-for-os-patching",
+		"prevent accidental topic deletion":                "develop/topics#protect-a-topic-from-deletion",
 	} {
 		matches, err := Search(question)
 		if err != nil {

@@ -10,6 +10,7 @@ type section struct {
 	level         int
 	heading, text string
 	lower         string // The text in lower case, which only a search sets.
+	prose         string // Likewise, without example programs.
 }
 
 // sections splits Markdown at its headings. A comment in a code block is no heading.
