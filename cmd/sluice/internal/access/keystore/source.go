@@ -67,7 +67,10 @@ func (s *Source) Refresh(t config.TLS, force bool) (reloaded bool, err error) {
 		return false, err
 	}
 	server := serverConfig(t, m)
-	server.VerifyConnection = s.used.note
+	server.VerifyConnection = func(state tls.ConnectionState) error {
+		s.used.note(state.VerifiedChains, m.Trusted)
+		return nil
+	}
 	s.current.Store(&loaded{material: m, server: server})
 	return true, nil
 }

@@ -1,7 +1,7 @@
 package keystore
 
 import (
-	"crypto/tls"
+	"cmp"
 	"crypto/x509"
 	"slices"
 	"sync"
@@ -20,23 +20,36 @@ type usedAuthorities struct {
 	seen map[authority]bool
 }
 
-// note is a tls.Config.VerifyConnection that rejects nothing. Of several valid chains, it counts the CA that lasts longest.
-func (u *usedAuthorities) note(state tls.ConnectionState) error {
-	var roots []*x509.Certificate
-	for _, chain := range state.VerifiedChains {
-		roots = append(roots, chain[len(chain)-1])
+// note records the trusted CAs of a client's longest-lasting chain, because the client works as long as that chain does.
+func (u *usedAuthorities) note(chains [][]*x509.Certificate, trusted []*x509.Certificate) {
+	if len(chains) == 0 {
+		return
 	}
-	if len(roots) == 0 {
-		return nil
-	}
+	chain := slices.MaxFunc(chains, byLifetime)
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.seen == nil {
 		u.seen = make(map[authority]bool)
 	}
-	u.seen[authorityOf(slices.MaxFunc(roots, byExpiry))] = true
-	return nil
+	for _, ca := range authoritiesIn(chain) {
+		// A client that sends a renewed CA does not depend on the old certificate in the truststore.
+		if slices.ContainsFunc(trusted, ca.Equal) {
+			u.seen[authorityOf(ca)] = true
+		}
+	}
+}
+
+// authoritiesIn returns a chain without the client's certificate, unless that is itself the trust anchor.
+func authoritiesIn(chain []*x509.Certificate) []*x509.Certificate {
+	return chain[min(1, len(chain)-1):]
+}
+
+// byLifetime orders chains by the first expiry of a CA. In a tie the shorter one is greater, because it needs fewer CAs.
+func byLifetime(a, b []*x509.Certificate) int {
+	firstOfA := slices.MinFunc(authoritiesIn(a), byExpiry)
+	firstOfB := slices.MinFunc(authoritiesIn(b), byExpiry)
+	return cmp.Or(byExpiry(firstOfA, firstOfB), cmp.Compare(len(b), len(a)))
 }
 
 func byExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
