@@ -147,11 +147,16 @@ func TestMirrorKeepsTheACLsOfAnUnavailableShard(t *testing.T) {
 		source := startShards(t, "1", append(acls, strings.TrimSpace(peerSecretSetting(t)))...)
 		source.Sluice("topic create orders -p 1 -r 3")
 		source.Sluice("acl create --principal app --operation describe --group * --transactional-id *")
+		source.Sluice("acl create --principal alice --operation describe --group a --transactional-id a")
+		source.Sluice("acl create --principal carol --operation describe --group * --transactional-id *")
+		source.Sluice("user block bob --yes")
 
 		standby := site.Start(t, 1, acls...)
 		standby.Sluice("mirror create m --acls --topics orders --from " + source.Servers())
 		copied := func() int { return strings.Count(standby.Try("acl list").Stdout, "User:app") }
 		site.Poll(t, "an ACL for each group and id", func() bool { return copied() == 6 })
+		standby.Await("(?s)alice.*carol|carol.*alice", "acl list")
+		standby.Await("bob", "user list --blocked")
 
 		source.Stop(3)
 		time.Sleep(30 * time.Second) // It leaves the metadata, so no request fails.
@@ -159,5 +164,17 @@ func TestMirrorKeepsTheACLsOfAnUnavailableShard(t *testing.T) {
 			t.Errorf("%d of 6 ACLs are left", n)
 		}
 		standby.Await("ACLs are not copied.*no coordinator", "mirror status m")
+
+		// The source's list of ACLs is complete, so revocations still follow.
+		source.Sluice("acl delete --principal alice --yes")
+		source.Sluice("acl delete --principal carol --yes")
+		source.Sluice("user unblock bob")
+		site.Poll(t, "only the ACLs of app", func() bool {
+			left := standby.Sluice("acl list") + standby.Sluice("user list --blocked -o name")
+			return !strings.Contains(left, "alice") && !strings.Contains(left, "carol") && !strings.Contains(left, "bob")
+		})
+		if n := copied(); n != 6 {
+			t.Errorf("%d of 6 ACLs are left after the revocation of others", n)
+		}
 	})
 }

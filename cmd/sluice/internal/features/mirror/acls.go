@@ -75,6 +75,27 @@ func (s aclScope) translate(source []acl.Binding) (local map[string]acl.Binding,
 	return local, narrowed, nil
 }
 
+// unlistedNames describes the source's groups or transactional ids while it cannot list them all.
+type unlistedNames struct {
+	reason error
+	// allows has the source's wide Allows that may cover such a name.
+	allows []acl.Binding
+}
+
+// mayNeed reports whether a copied ACL may be a current wide Allow, narrowed to a name that is not listed.
+func (u unlistedNames) mayNeed(b acl.Binding) bool {
+	if b.Permission != acl.Allow || isWideAllow(b) {
+		return false
+	}
+
+	return slices.ContainsFunc(u.allows, func(wide acl.Binding) bool {
+		principal := wide.Principal == b.Principal || wide.Principal == "User:*"
+		host := wide.Host == b.Host || wide.Host == acl.Wildcard
+		operation := wide.Operation == b.Operation || wide.Operation == acl.All
+		return wide.Type == b.Type && covers(wide, b.Name) && principal && host && operation
+	})
+}
+
 // localClaims returns the ACLs by which this cluster's administrators gave groups and transactional ids to their own
 // clients. A wildcard claims no name, and the ACLs of a mirror's owner exist for the sake of the source's names.
 func localClaims(img *meta.Image) (claims []acl.Binding) {
@@ -186,19 +207,23 @@ func (r *runner) copiesWideACLs() bool {
 }
 
 // wantedACLs returns the local ACLs that a mirror of the given topics must have, by hash. If the source cannot list its
-// groups or transactional ids, unlisted has the reason, and the result lacks the ACLs that are narrowed to those.
-func (r *runner) wantedACLs(ctx context.Context, topics []string, found *notes) (local map[string]acl.Binding, unlisted, err error) {
+// groups or transactional ids, the result lacks the ACLs that are narrowed to those, and unlisted describes them.
+func (r *runner) wantedACLs(
+	ctx context.Context, topics []string, found *notes,
+) (local map[string]acl.Binding, unlisted unlistedNames, err error) {
 	all, err := r.source.acls(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, unlisted, err
 	}
 	scope := aclScope{map[acl.ResourceType][]string{acl.TypeTopic: topics}, r.copiesWideACLs()}
 	for t, list := range map[acl.ResourceType]func(context.Context) ([]string, error){
 		acl.TypeGroup: r.source.groupIDs, acl.TypeTransactionalID: r.source.transactionalIDs,
 	} {
-		if !scope.wide && slices.ContainsFunc(all, func(b acl.Binding) bool { return b.Type == t && isWideAllow(b) }) {
+		allows := slices.DeleteFunc(slices.Clone(all), func(b acl.Binding) bool { return b.Type != t || !isWideAllow(b) })
+		if !scope.wide && len(allows) > 0 {
 			if scope.names[t], err = list(ctx); err != nil {
-				unlisted = explain(err)
+				unlisted.reason = explain(err)
+				unlisted.allows = append(unlisted.allows, allows...)
 			}
 		}
 	}

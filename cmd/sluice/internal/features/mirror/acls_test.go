@@ -49,3 +49,36 @@ func TestCopiedAllowsNameOneResource(t *testing.T) {
 		t.Errorf("above the limit: %v", err)
 	}
 }
+
+func TestUnlistedNamesKeepOnlyWhatAWideAllowCovers(t *testing.T) {
+	type binding = acl.Binding
+	for name, c := range map[string]struct {
+		change func(wide, copied *binding)
+		kept   bool
+	}{
+		"a narrowed copy":   {change: func(_, _ *binding) {}, kept: true},
+		"all names":         {change: func(w, _ *binding) { w.Name, w.Pattern = "*", acl.Literal }, kept: true},
+		"all users":         {change: func(w, _ *binding) { w.Principal = "User:*" }, kept: true},
+		"all hosts":         {change: func(w, _ *binding) { w.Host = "*" }, kept: true},
+		"all operations":    {change: func(w, _ *binding) { w.Operation = acl.All }, kept: true},
+		"another name":      {change: func(_, b *binding) { b.Name = "billing" }},
+		"another type":      {change: func(_, b *binding) { b.Type = acl.TypeTransactionalID }},
+		"another user":      {change: func(_, b *binding) { b.Principal = "User:b" }},
+		"another host":      {change: func(_, b *binding) { b.Host = "*" }},
+		"another operation": {change: func(_, b *binding) { b.Operation = acl.All }},
+		"a Deny":            {change: func(_, b *binding) { b.Permission = acl.Deny }},
+		"a copied prefix":   {change: func(_, b *binding) { b.Pattern = acl.Prefixed }},
+	} {
+		wide := binding{
+			Type: acl.TypeGroup, Name: "team.", Pattern: acl.Prefixed,
+			Principal: "User:a", Host: "10.0.0.1", Operation: acl.Read, Permission: acl.Allow,
+		}
+		copied := wide
+		copied.Name, copied.Pattern = "team.a", acl.Literal
+		c.change(&wide, &copied)
+
+		if got := (unlistedNames{allows: []binding{wide}}).mayNeed(copied); got != c.kept {
+			t.Errorf("%s: kept is %t, want %t", name, got, c.kept)
+		}
+	}
+}

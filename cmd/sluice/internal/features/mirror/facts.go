@@ -90,7 +90,7 @@ func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.Mirror
 		hash := hashOf(b)
 		if _, ours := slices.BinarySearch(facts.ACLs, hash); ours {
 			owned = append(owned, hash)
-			if _, wanted := missing[hash]; !wanted && (unlisted == nil || b.Type == acl.TypeTopic) {
+			if _, wanted := missing[hash]; !wanted && !unlisted.mayNeed(b) {
 				revoke = append(revoke, b)
 			}
 		}
@@ -114,5 +114,5 @@ func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.Mirror
 	if err = r.deleteACLs(ctx, m, revoke); err == nil && len(missing)+len(revoke) > 0 {
 		r.log.Info("copied ACL changes from the source", "created", len(missing), "deleted", len(revoke), "owner", m.Owner)
 	}
-	return cmp.Or(err, withheld, unlisted)
+	return cmp.Or(err, withheld, unlisted.reason)
 }
