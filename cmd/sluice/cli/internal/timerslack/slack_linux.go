@@ -4,7 +4,9 @@ package timerslack
 
 import (
 	"fmt"
+	"os"
 	"runtime"
+	"strings"
 	"syscall"
 	"time"
 
@@ -38,7 +40,36 @@ func Raise() error {
 	if err := probeSignals(); err != nil {
 		return fmt.Errorf("queue a signal: %w", err)
 	}
+
+	status, err := os.ReadFile("/proc/self/status")
+	if err == nil {
+		err = checkSignalQueue(string(status), runtime.GOMAXPROCS(0))
+	}
+	if err != nil {
+		return fmt.Errorf("check the signal queue: %w", err)
+	}
 	return set(raised)
+}
+
+// checkSignalQueue fails unless the process's status, in the format of proc_pid_status(5), leaves space for a signal to
+// every thread at once. The runtime ignores a signal that the kernel does not queue, and waits forever for its thread.
+func checkSignalQueue(status string, processors int) error {
+	var threads, queued, limit uint64
+	_, text, _ := strings.Cut(status, "\nThreads:")
+	if _, err := fmt.Sscanf(text, "%d", &threads); err != nil {
+		return fmt.Errorf("read Threads: %w", err)
+	}
+	_, text, _ = strings.Cut(status, "\nSigQ:")
+	if _, err := fmt.Sscanf(text, "%d/%d", &queued, &limit); err != nil {
+		return fmt.Errorf("read SigQ: %w", err)
+	}
+
+	// Each processor may still start a thread, and each thread may also have a preemption signal pending.
+	needed := 2 * (threads + uint64(processors))
+	if queued+needed > limit {
+		return fmt.Errorf("RLIMIT_SIGPENDING is %d, and %d are needed: %w", limit, queued+needed, unix.EAGAIN)
+	}
+	return nil
 }
 
 // probeSignals fails if the runtime cannot signal its threads, for which it would then wait forever. That happens when

@@ -58,14 +58,33 @@ func TestRaiseFailsIfSignalsCannotQueue(t *testing.T) {
 	if err := unix.Getrlimit(unix.RLIMIT_SIGPENDING, &before); err != nil {
 		t.Fatal(err)
 	}
-	if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &unix.Rlimit{Cur: 0, Max: before.Max}); err != nil {
-		t.Fatal(err)
-	}
 
-	if err := Raise(); !errors.Is(err, unix.EAGAIN) {
-		t.Errorf("Raise returned %v, want EAGAIN", err)
+	for _, limit := range []uint64{0, 1, 4} {
+		if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &unix.Rlimit{Cur: limit, Max: before.Max}); err != nil {
+			t.Fatal(err)
+		}
+		if err := Raise(); !errors.Is(err, unix.EAGAIN) {
+			t.Errorf("with a limit of %d, Raise returned %v, want EAGAIN", limit, err)
+		}
 	}
 	if err := unix.Setrlimit(unix.RLIMIT_SIGPENDING, &before); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestSignalQueueMustFitAllThreads(t *testing.T) {
+	for fields, fits := range map[string]bool{
+		"Threads:\t8\nSigQ:\t0/64":                   true,
+		"Threads:\t8\nSigQ:\t3/18446744073709551615": true,
+		"Threads:\t8\nSigQ:\t0/1":                    false,
+		"Threads:\t8\nSigQ:\t63/64":                  false,
+		"Threads:\t8\nSigQ:\t70/64":                  false,
+		"Threads:\t64\nSigQ:\t0/64":                  false,
+		"Threads:\t8":                                false,
+		"SigQ:\t0/64":                                false,
+	} {
+		if err := checkSignalQueue("Name:\tsluice\n"+fields+"\nSigPnd:\t0\n", 2); (err == nil) != fits {
+			t.Errorf("%q: %v", fields, err)
+		}
 	}
 }
