@@ -94,6 +94,9 @@ func groupLimit(root fs.FS) int64 {
 					limit = min(limit, n)
 				}
 			}
+			if n := inheritedLimit(root, path.Join(base, at)); n > 0 {
+				limit = min(limit, n)
+			}
 			if at == "/" {
 				break
 			}
@@ -103,4 +106,17 @@ func groupLimit(root fs.FS) int64 {
 		return 0
 	}
 	return limit
+}
+
+// inheritedLimit returns the lowest limit of a version 1 group and its ancestors, also of those that a container
+// cannot see. It returns 0 for version 2, which has no such field.
+func inheritedLimit(root fs.FS, group string) int64 {
+	stat, _ := fs.ReadFile(root, path.Join(group, "memory.stat")) // unreadable: no limit
+	for line := range strings.Lines(string(stat)) {
+		if text, ok := strings.CutPrefix(line, "hierarchical_memory_limit "); ok {
+			n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // 0 if malformed
+			return n
+		}
+	}
+	return 0
 }

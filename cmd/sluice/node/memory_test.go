@@ -54,3 +54,32 @@ func TestPageCacheLeavesSpaceForAChosenMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitOfAParentGroupOutsideTheContainer(t *testing.T) {
+	const none = "9223372036854771712"
+	for _, c := range []struct {
+		own, inherited string
+		want           int64
+	}{
+		{own: none, inherited: "268435456", want: 256 << 20},
+		{own: "134217728", inherited: "134217728", want: 128 << 20},
+		{own: none, inherited: none, want: 1 << 30},
+		{own: none, inherited: "18446744073709551615", want: 1 << 30},
+		{own: "134217728", inherited: "much", want: 128 << 20},
+	} {
+		stat := "cache 0\nhierarchical_memory_limit " + c.inherited + "\nhierarchical_memsw_limit " + none + "\n"
+		root := fstest.MapFS{
+			"proc/meminfo":     {Data: []byte("MemTotal: 1048576 kB\n")},
+			"proc/self/cgroup": {Data: []byte("4:memory:/ecs/task/container\n")},
+			"sys/fs/cgroup/memory/memory.limit_in_bytes": {Data: []byte(c.own + "\n")},
+			"sys/fs/cgroup/memory/memory.stat":           {Data: []byte(stat)},
+		}
+
+		if got, _ := findMemoryLimit(-1, noGoLimit, root); got.bytes != c.want {
+			t.Errorf("%+v: the limit is %d", c, got.bytes)
+		}
+		if got := pageCache(-1, 0, root); got != c.want/2 {
+			t.Errorf("%+v: the page cache is %d", c, got)
+		}
+	}
+}
