@@ -142,7 +142,9 @@ func (a Admin) seek(ctx context.Context, group string, to kadm.Offsets) error {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic, TopicID: t.ID})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: o.Partition, Offset: o.At, LeaderEpoch: -1, Timestamp: -1})
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
+			Partition: o.Partition, Offset: o.At, LeaderEpoch: -1, Timestamp: -1, Metadata: &o.Metadata,
+		})
 	}
 	if len(req.Topics) == 0 {
 		return nil

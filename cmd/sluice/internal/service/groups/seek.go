@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
@@ -33,6 +34,8 @@ type Seek struct {
 	By        *int64
 	ToGroup   string
 	ToOffsets offsets.Table
+
+	copied groupadmin.Positions // of ToGroup
 }
 
 // Move is the change of one committed offset.
@@ -50,6 +53,7 @@ type SeekPlan struct {
 	// Discards names the topic whose pending dead letters the reset skips, if any.
 	Discards string
 	group    groupadmin.Group
+	metadata map[service.Partition]string
 }
 
 // PlanSeek resolves a reset. An offset outside a log becomes the log's start or end offset.
@@ -78,7 +82,21 @@ func PlanSeek(ctx context.Context, c *service.Client, s Seek) (plan SeekPlan, er
 		return plan, err
 	}
 	plan.Moves, plan.Discards, err = s.moves(ctx, c, committed)
+	plan.metadata = s.copiedMetadata(plan.Moves)
 	return plan, err
+}
+
+// copiedMetadata returns the metadata of the offsets that are copied unchanged. Kafka Streams keeps its stream time and
+// the last emitted window there. Redrive's metadata is omitted, because it would finish dead letters.
+func (s *Seek) copiedMetadata(moves []Move) map[service.Partition]string {
+	metadata := make(map[service.Partition]string)
+	for _, m := range moves {
+		p := service.Partition{Topic: m.Topic, Number: m.Partition}
+		if at, ok := s.copied[p]; ok && at.Offset == m.To && !finished.IsProgress(s.Group, at.Metadata) {
+			metadata[p] = at.Metadata
+		}
+	}
+	return metadata
 }
 
 // selectPartitions replaces ToGroup by its offsets, and makes Topics explicit.
@@ -88,6 +106,7 @@ func (s *Seek) selectPartitions(ctx context.Context, c *service.Client, committe
 		if err != nil {
 			return err
 		}
+		s.copied = source
 		s.ToOffsets = offsets.Table{}
 		for p, at := range source {
 			s.ToOffsets[p] = at.Offset
@@ -170,7 +189,8 @@ func rejectTimestamp(to offsets.Position, moves []Move) error {
 func (p SeekPlan) Apply(ctx context.Context, c *service.Client) error {
 	moved := kadm.Offsets{}
 	for _, m := range p.Moves {
-		moved.AddOffset(m.Topic, m.Partition, m.To, -1)
+		metadata := p.metadata[service.Partition{Topic: m.Topic, Number: m.Partition}]
+		moved.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To, LeaderEpoch: -1, Metadata: metadata})
 	}
 	if err := c.Groups().Reset(ctx, p.group, moved); err != nil {
 		return fmt.Errorf("seek %w", err)
