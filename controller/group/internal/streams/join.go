@@ -9,6 +9,11 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// replaceTopology keeps the offsets, because the changelogs outlive the group: without its offsets, an application would
+// add its input to its state a second time. The group's ID is a placeholder, so that no ID needs quoting for a shell.
+const replaceTopology = "to replace it and keep the offsets, stop all instances and run: " +
+	"sluice group seek APP-saved --to-group APP && sluice group delete APP --yes && sluice group seek APP --to-group APP-saved"
+
 // join adds or resets the sender of a heartbeat with joinEpoch, and creates its group if necessary.
 func (p *Protocol) join(req *request, client shard.Client) (*group, *member, error) {
 	next := profile{}.updated(req, client)
@@ -56,7 +61,7 @@ func (g *group) checkJoin(id string, next profile, topology []byte) error {
 	case known != nil && known.profile.instance != next.instance:
 		return invalidRequest("member %.255q cannot change its instance ID", id)
 	case g.stored.has(recordTopology) && next.topologyEpoch >= g.topology.epoch && !bytes.Equal(topology, g.topology.encode()):
-		return invalidRequest("the topology differs from that of the group; delete the group or use a new application.id")
+		return invalidRequest("the topology differs from that of the group; %s", replaceTopology)
 	}
 	return nil
 }

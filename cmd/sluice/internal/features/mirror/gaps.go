@@ -51,7 +51,7 @@ var kinds = map[kind]struct {
 	gapGroupSettings: {remedy: "correct the cause, or set them with sluice config set group"},
 	gapPositions:     {remedy: "correct the cause, or set them with sluice group seek"},
 	gapAhead:         {remedy: "unless it has processed the records before that, stop it and run sluice group delete-offsets here", routine: true},
-	gapStale:         {remedy: "run sluice group delete-offsets or sluice group delete here", routine: true},
+	gapStale:         {remedy: "run sluice group delete-offsets here, for that topic only", routine: true},
 	gapProducerIDs:   {remedy: "check that the mirror is active and every broker is upgraded", routine: true},
 	gapTopicIDs:      {remedy: "run sluice cluster upgrade"},
 	gapSchemas:       {remedy: "compare the two registries", routine: true},
