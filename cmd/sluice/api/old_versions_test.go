@@ -68,6 +68,7 @@ func TestVersionRemedyFitsTheCause(t *testing.T) {
 		want    string
 	}{
 		{key: kmsg.Produce, version: 2, want: "record format"},
+		{key: kmsg.Produce, version: 1, want: "replace a library that has no newer format"},
 		{key: kmsg.Fetch, version: 3, want: "record format"},
 		{key: kmsg.OffsetCommit, version: 0, want: "ZooKeeper"},
 		{key: kmsg.OffsetFetch, version: 0, want: "ZooKeeper"},

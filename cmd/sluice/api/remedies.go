@@ -8,6 +8,8 @@ import (
 const (
 	fencedRemedy   = "give each running producer its own transactional.id; if the transaction timed out, raise transaction.timeout.ms"
 	instanceRemedy = "give each running consumer its own group.instance.id"
+	protocolRemedy = "give the members a common partition.assignment.strategy, and each application its own group.id; " +
+		"a new group has no offsets until sluice group seek --to-group copies them"
 )
 
 // remedies has the advice for each error that has a specific one. An empty remedy marks an error that is not a decision:
@@ -32,7 +34,7 @@ var remedies = map[*kerr.Error]string{
 	kerr.OffsetOutOfRange:           "the consumer follows its auto.offset.reset; if records expired unread, raise the topic's retention",
 	kerr.OffsetMetadataTooLarge:     "raise offset.metadata.max.bytes",
 	kerr.InvalidSessionTimeout:      "set session.timeout.ms between group.min.session.timeout.ms and group.max.session.timeout.ms",
-	kerr.InconsistentGroupProtocol:  "give the members a common partition.assignment.strategy, and each application its own group.id",
+	kerr.InconsistentGroupProtocol:  protocolRemedy,
 	kerr.GroupMaxSizeReached:        "run fewer members, or raise group.max.size, or its equivalent for the type, such as group.share.max.size",
 	kerr.FencedMemberEpoch:          "the member rejoins automatically; if this recurs, check its network",
 	kerr.InvalidRecordState:         "the record's lock expired or its leader changed; if this recurs, raise the group's share.record.lock.duration.ms",
@@ -57,7 +59,8 @@ func versionRemedy(row *Row, version int16) string {
 	case version > row.Max:
 		return "the client is newer than this broker: lower " + setting + ", or upgrade Sluice"
 	case key == kmsg.Produce || key == kmsg.Fetch:
-		return "the client uses a record format from before Kafka 0.11: " + upgrade + ", or raise " + setting + " to 0.11 or later"
+		return "the client uses a record format from before Kafka 0.11: " + upgrade + ", or raise " + setting + " to 0.11 or later; " +
+			"replace a library that has no newer format, such as lua-resty-kafka 0.23"
 	case key == kmsg.OffsetCommit || key == kmsg.OffsetFetch:
 		return "this version keeps offsets in ZooKeeper: " + upgrade + ", or raise " + setting + " and store offsets in Kafka"
 	default:
