@@ -46,3 +46,10 @@ func (n *Node) bootstrapUsers(ctx context.Context) error {
 	n.o.Logger.Info("sluice.bootstrap.scram has no effect: the cluster's first SCRAM users were already stored")
 	return nil
 }
+
+// warnOfLockout logs why no client can log in, because no command could then ask the broker.
+func (n *Node) warnOfLockout() {
+	if reason := n.authn.Lockout(); reason != "" {
+		n.o.Logger.Warn(reason)
+	}
+}

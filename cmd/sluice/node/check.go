@@ -34,6 +34,9 @@ func check(settings *config.Resolver, dir string) ([]config.Warning, error) {
 	n.keys = later.keys.unlisted(n.config, o.Logger)
 	defer n.keys.close()
 	warnings, authnErr := authn.Check(static)
+	if dir == "" || unix.Access(filepath.Join(dir, "meta.properties"), unix.F_OK) != nil { // A used directory may have users.
+		warnings = append(warnings, authn.CheckFirstStart(static)...)
+	}
 	_, httpErr := n.httpAccess(static.HTTP())
 	_, consoleErr := consoleOptions(static, nil)
 	errs := []error{authnErr, httpErr, consoleErr, n.openBucket()}

@@ -181,6 +181,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.serve(ctx); err != nil {
 		return err
 	}
+	n.warnOfLockout()
 	n.running()
 	return nil
 }

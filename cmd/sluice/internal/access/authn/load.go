@@ -110,7 +110,9 @@ func (l *loader) load(o Options) error {
 	}
 	l.service = s
 	broker := config.NewResolver(o.Static).Broker()
+	s.onlySASL = len(broker.Listeners) > 0
 	for _, listener := range broker.Listeners {
+		s.onlySASL = s.onlySASL && listener.UsesSASL()
 		plain, oauth := len(s.plain), len(s.oauth)
 		settings := global
 		settings.listener = listener.Name

@@ -92,6 +92,7 @@ type Service struct {
 	clock        clock.Clock
 	image        func() *meta.Image
 	listeners    map[string]*Listener
+	onlySASL     bool // there are client listeners, and all use SASL
 	failureDelay time.Duration
 	tokens       *Tokens
 	bootstrap    []meta.ScramCredential
