@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
@@ -24,10 +27,21 @@ func TestDecisionsFollowACLs(t *testing.T) {
 		admin.Await(`(?s)request denied.*User:ops.*Topic:payroll.*sluice acl explain`, "cluster clients denied")
 		admin.Await(`(?s)login failed.*OAUTHBEARER.*credentials`, "cluster clients login")
 
+		login := oauth.Auth{Token: issuer.Token("ops")}.AsMechanism()
+		for _, topic := range []string{"public", "payroll"} {
+			writer := dialFrames(t, s.Brokers[0].Address())
+			writer.login(login, 2)
+			writer.call(&kmsg.ProduceRequest{Version: 9, Topics: []kmsg.ProduceRequestTopic{
+				{Topic: topic, Partitions: make([]kmsg.ProduceRequestTopicPartition, 1)},
+			}})
+			admin.Await(`(?s)User:ops.*Topic:`+topic+`.*TOPIC_AUTHORIZATION_FAILED.*acks=0`, "cluster clients batch_dropped")
+		}
+
 		admin.Sluice("acl create --principal User:ops --cluster --operation describe")
 		admin.Sluice("acl create --principal User:ops --topic public --operation describe")
 		if out := ops.Expect(0, "Topic:public", "cluster clients"); strings.Contains(out, "payroll") {
 			t.Errorf("a hidden topic is listed: %s", out)
 		}
+		ops.Expect(0, "Topic:public", "cluster clients batch_dropped")
 	})
 }

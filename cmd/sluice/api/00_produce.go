@@ -345,6 +345,7 @@ func (op *produceOp) finishAppend(timeoutMs int32) {
 // endWithoutAcks ends a request with acks=0. Its client learns of a failure only from the closed connection.
 func (op *produceOp) endWithoutAcks() {
 	if op.failed.Load() {
+		op.listDropped()
 		op.r.Close("produce with acks=0 failed")
 	} else {
 		op.r.Nothing()

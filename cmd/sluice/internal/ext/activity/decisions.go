@@ -29,6 +29,7 @@ const (
 	SettingIgnored    Kind = "setting_ignored"
 	ManyProducerIDs   Kind = "many_producer_ids"
 	PipelineFull      Kind = "pipeline_full"
+	BatchDropped      Kind = "batch_dropped"
 )
 
 // Title returns the kind in words.
