@@ -257,7 +257,7 @@ chaos: build ## three and five brokers through two minutes of faults (as root: n
 drill: $(if $(SLUICE_BIN),,build) ## how long real clients wait in each failure of a broker, as root, in 20 minutes (DRILL="-systems kafka,sluice -faults kill")
 	SLUICE_BIN=$(abspath $(or $(SLUICE_BIN),$(BIN))) compat/drill/run $(DRILL)
 
-drill-short: DRILL = -faults isolate -watch 15s -grace 90s -apps '^([a-z-]+|franz-go.rack|java.share)$$'
+drill-short: DRILL = -faults isolate -watch 15s -grace 90s -apps '^([a-z-]+(.all)?|franz-go.rack|java.share|kcat.single)$$'
 drill-short: drill ## each client must write and read while its broker is cut off from its peers (as root; about a minute)
 
 xa: build ## two-phase commit with Postgres through kill -9 of each participant (needs Debian's postgresql)

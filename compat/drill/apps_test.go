@@ -24,22 +24,26 @@ const partitionCount = 3
 type app string
 
 var apps = []app{
-	"java", "java.rack", "java.848", "java.share", "java.txn", "java.view", "java.tuned",
-	"librdkafka", "librdkafka.rack", "librdkafka.848", "librdkafka.tuned",
-	"aiokafka", "aiokafka.tuned",
-	"kafkajs", "kafkajs.tuned",
-	"franz-go", "franz-go.rack", "franz-go.share", "franz-go.tuned",
-	"sarama", "sarama.rack", "sarama.tuned",
-	"kafka-go", "kafka-go.tuned",
+	"java", "java.rack", "java.848", "java.share", "java.txn", "java.view", "java.single", "java.tuned",
+	"librdkafka", "librdkafka.rack", "librdkafka.848", "librdkafka.single", "librdkafka.tuned",
+	"aiokafka", "aiokafka.all", "aiokafka.tuned",
+	"kafkajs", "kafkajs.rack", "kafkajs.single", "kafkajs.tuned",
+	"franz-go", "franz-go.rack", "franz-go.share", "franz-go.single", "franz-go.tuned",
+	"sarama", "sarama.all", "sarama.rack", "sarama.tuned",
+	"kafka-go", "kafka-go.all", "kafka-go.tuned",
+	"kcat.single",
 	"sluice",
 }
 
 var languages = map[string]string{
 	"java": "java", "librdkafka": "python", "aiokafka": "python", "kafkajs": "node",
-	"franz-go": "go", "sarama": "go", "kafka-go": "go", "sluice": "shell",
+	"franz-go": "go", "sarama": "go", "kafka-go": "go", "kcat": "kcat", "sluice": "shell",
 }
 
 func (a app) has(option string) bool { return strings.Contains(string(a), "."+option) }
+
+// mayLose reports whether the application's default is weaker than acks=all: 0 in kafka-go, and 1 in the other two.
+func (a app) mayLose() bool { return a == "kafka-go" || a == "sarama" || a == "aiokafka" }
 
 func (a app) language() string {
 	client, _, _ := strings.Cut(string(a), ".")

@@ -8,6 +8,8 @@
 //
 // An application writes to its own topic and reads it in a group. Its name is a client, followed by options after dots:
 //
+//	all    has no other option
+//	single has one leader for all partitions, so its producer needs only that broker
 //	rack   reads from the rack of broker 3
 //	848    uses the consumer group protocol of KIP-848
 //	share  reads in a share group
@@ -15,10 +17,15 @@
 //	txn    writes in transactions, and reads committed records
 //	tuned  has the settings of docs/develop/failures.md
 //
-// Otherwise clients have their defaults, except for acks=all. One program runs all applications of a language. Its arguments are
-// the bootstrap servers, and NAME,GROUP,TRANSACTIONAL_ID for each application. For each number N on its standard input, every
-// application sends N to partition N modulo 3. The program prints "NAME sent N", "NAME failed N ERROR" and "NAME read N",
-// and exits at the end of its input.
+// Otherwise clients have their defaults, but every option implies acks=all. The default is acks=0 in kafka-go, and acks=1 in
+// sarama and aiokafka. Only those three may lose records, and the wait for a lost record ends when a later one is read.
+//
+// After the fault, broker 3 leads its partitions again. Each application must then write and read new records in every
+// partition, and have read all earlier ones.
+//
+// One program runs all applications of a language. Its arguments are the bootstrap servers, and NAME,GROUP,TRANSACTIONAL_ID
+// for each application. For each number N on its standard input, every application sends N to partition N modulo 3. The
+// program prints "NAME sent N", "NAME failed N ERROR" and "NAME read N", and exits at the end of its input.
 //
 // Goroutines: one that writes the numbers, and one that reads the output of each program. The test's cleanup waits for them.
 package drill

@@ -116,17 +116,22 @@ func (r *rig) measure(f fault, selected []app) map[app]outcome {
 
 	load, _ := os.ReadFile("/proc/loadavg") // It is only logged.
 	r.t.Logf("the fault began at %s and lasted %.0f s; load %s", from.Format(time.TimeOnly), time.Since(from).Seconds(), load)
-	if r.isKafka {
-		return outcomes
-	}
-
-	time.Sleep(5 * time.Second)
-	to = time.Now()
-	caughtUp := func() error { return l.delivered(from, to) }
-	if err := until(time.Now().Add(patience), caughtUp); err != nil {
-		r.t.Errorf("after the fault, %v", err)
+	if !r.isKafka {
+		r.checkRecovery(l, from)
 	}
 	return outcomes
+}
+
+// checkRecovery requires that every application works once the cluster is as it was before the fault began.
+func (r *rig) checkRecovery(l *ledger, began time.Time) {
+	r.eventually(r.preferredLeaders)
+
+	healthy := time.Now()
+	if err := until(healthy.Add(patience), func() error { return l.recovered(began, healthy) }); err != nil {
+		r.t.Errorf("after the fault, %v", err)
+		return
+	}
+	r.t.Logf("all applications worked %.1f s after the leaders had returned", time.Since(healthy).Seconds())
 }
 
 func printTable(t *testing.T, columns []column) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -27,6 +28,7 @@ type fault struct {
 var faults = []fault{
 	{name: "stop", begin: stop, requires: []requirement{continues, noSendFails}},
 	{name: "kill", begin: kill, requires: []requirement{continues, noWorseThanKafka}},
+	{name: "pause", begin: pause, requires: []requirement{continues, noSendFails}},
 	{name: "isolate", begin: cut([]int{faulty}, 1, 2), requires: []requirement{continues, noSendFails}},
 	{name: "link", begin: cut([]int{faulty}, 1), requires: []requirement{continues}},
 	{name: "reassign", begin: reassign, requires: []requirement{continues, noSendFails}, needsSpare: true},
@@ -58,6 +60,17 @@ func kill(r *rig) func() {
 func freeze(r *rig) func() {
 	r.victim.Signal(syscall.SIGSTOP)
 	return func() { r.victim.Signal(syscall.SIGCONT) }
+}
+
+// pause freezes the broker a few times, for so long that its peers doubt it, but mostly elect no other leader.
+func pause(r *rig) func() {
+	for _, length := range []time.Duration{600 * time.Millisecond, 800 * time.Millisecond, time.Second} {
+		resume := freeze(r)
+		time.Sleep(length)
+		resume()
+		time.Sleep(2 * time.Second)
+	}
+	return func() {}
 }
 
 // cut drops all packets between some brokers and other ends of the network.

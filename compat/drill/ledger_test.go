@@ -2,7 +2,9 @@ package drill
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -75,7 +77,9 @@ type outcome struct {
 	// write and read are the longest times until a record was acknowledged and read, or has waited so far.
 	write, read time.Duration
 	// pending counts the records that have not failed, and still wait.
-	pending     int
+	pending int
+	// lost counts the records that were sent without acks=all, and that the consumer has passed without reading them.
+	lost        int
 	failed      int
 	lastFailure string
 	// failing means that the last send to some partition failed.
@@ -93,6 +97,9 @@ func (o outcome) String() string {
 	}
 	if o.failed > 0 {
 		text += fmt.Sprintf(" (%d failed)", o.failed)
+	}
+	if o.lost > 0 {
+		text += fmt.Sprintf(" (%d lost)", o.lost)
 	}
 	return text
 }
@@ -117,6 +124,12 @@ func (l *ledger) outcomes(from, to, now time.Time) map[app]outcome {
 				continue
 			}
 
+			if a.mayLose() && r.read.IsZero() && !r.sent.IsZero() {
+				if r.read = nextRead(records, n); !r.read.IsZero() {
+					o.lost++
+				}
+			}
+
 			o.write = max(o.write, cmp.Or(r.sent, now).Sub(r.due))
 			o.read = max(o.read, cmp.Or(r.read, now).Sub(r.due))
 			if r.sent.IsZero() || r.read.IsZero() {
@@ -127,6 +140,45 @@ func (l *ledger) outcomes(from, to, now time.Time) map[app]outcome {
 		all[a] = o
 	}
 	return all
+}
+
+// nextRead returns when the consumer read the first record after number n in its partition, or the zero time.
+func nextRead(records []record, n int) time.Time {
+	for n += partitionCount; n < len(records); n += partitionCount {
+		if !records[n].read.IsZero() {
+			return records[n].read
+		}
+	}
+	return time.Time{}
+}
+
+// recovered returns an error unless no record since the fault began still waits, and each application has written and read
+// a record of every partition since the cluster became healthy.
+func (l *ledger) recovered(began, healthy time.Time) error {
+	var wrong []error
+	for a, o := range l.outcomes(began, healthy, time.Now()) {
+		if o.pending > 0 {
+			wrong = append(wrong, fmt.Errorf("%s: %d records wait", a, o.pending))
+		}
+		if partition := l.idlePartition(a, healthy); partition >= 0 {
+			wrong = append(wrong, fmt.Errorf("%s: no new record of partition %d has arrived", a, partition))
+		}
+	}
+	return errors.Join(wrong...)
+}
+
+// idlePartition returns a partition of which no record that was due since some time has been sent and read, or else -1.
+func (l *ledger) idlePartition(a app, since time.Time) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	var works [partitionCount]bool
+	for n, r := range l.records[a] {
+		if !r.due.Before(since) && !r.sent.IsZero() && !r.read.IsZero() {
+			works[n%partitionCount] = true
+		}
+	}
+	return slices.Index(works[:], false)
 }
 
 // delivered returns an error if an application is stuck on the records of a period.
@@ -160,6 +212,38 @@ func TestLedger(t *testing.T) {
 		}
 		if got := l.outcomes(start, start, at(9))["a"].String(); got != want {
 			t.Errorf("%q: got %q, want %q", lines, got, want)
+		}
+	}
+}
+
+func TestLedgerAfterAFault(t *testing.T) {
+	start := time.Now()
+	healthy := start.Add(time.Second)
+
+	// Records 0 to 2 are due during the fault, and 3 to 5 after it.
+	for _, c := range []struct {
+		app       app
+		unread    int
+		outcome   string
+		recovered bool
+	}{
+		{"kafka-go", 0, "2.0; 2.0 (1 lost)", true},
+		{"kafka-go.all", 0, "2.0; 9.0 stuck", false},
+		{"kafka-go", 4, "2.0; 2.0", false},
+		{"kafka-go.all", -1, "2.0; 2.0", true},
+	} {
+		l := newLedger([]app{c.app})
+		for n := range 2 * partitionCount {
+			l.add(start.Add(time.Duration(n/partitionCount) * 2 * time.Second))
+			l.note(fmt.Sprint(c.app, " sent ", n), start.Add(2*time.Second))
+			if n != c.unread {
+				l.note(fmt.Sprint(c.app, " read ", n), start.Add(2*time.Second))
+			}
+		}
+
+		got := l.outcomes(start, healthy, start.Add(9*time.Second))[c.app].String()
+		if err := l.recovered(start, healthy); got != c.outcome || (err == nil) != c.recovered {
+			t.Errorf("%+v: got %q and error %v", c, got, err)
 		}
 	}
 }

@@ -103,6 +103,9 @@ func (r *rig) prepare(a app) string {
 	if hasRole("leader") {
 		layout[2] = []int32{faulty, 1, 2}
 	}
+	if a.has("single") {
+		layout = slices.Repeat(layout[2:], partitionCount)
+	}
 
 	name := string(a)
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}

@@ -13,7 +13,8 @@ async function start(brokers, topic, groupId) {
   const settings = topic.includes('.tuned') ? tuned : {}
   const kafka = new Kafka({ brokers, clientId: topic, ...settings.client })
 
-  const consumer = kafka.consumer({ groupId, ...settings.consumer })
+  const rack = topic.includes('.rack') ? { rackId: 'c' } : {}
+  const consumer = kafka.consumer({ groupId, ...rack, ...settings.consumer })
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({ eachMessage: async ({ message }) => console.log(`${topic} read ${message.value}`) })

@@ -71,7 +71,8 @@ def start_aiokafka(brokers, name, group):
                     say(name, repr(error))
 
     async def connect():
-        connected = aiokafka.AIOKafkaProducer(acks="all", enable_idempotence=".tuned" in name, **common)
+        acks = {"acks": "all"} if "." in name else {}
+        connected = aiokafka.AIOKafkaProducer(enable_idempotence=".tuned" in name, **acks, **common)
         await connected.start()
         return connected
 

@@ -13,7 +13,13 @@ func startKafkaGo(a app) sender {
 	logger := slog.NewLogLogger(slog.With("application", a.name).Handler(), slog.LevelInfo)
 	config := kafka.ReaderConfig{Brokers: a.brokers, Topic: a.name, GroupID: a.group, ErrorLogger: logger}
 	byKey := kafka.BalancerFunc(func(m kafka.Message, _ ...int) int { return int(m.Key[0]) })
-	writer := &kafka.Writer{Addr: kafka.TCP(a.brokers...), Topic: a.name, RequiredAcks: kafka.RequireAll, Balancer: byKey}
+	writer := &kafka.Writer{Addr: kafka.TCP(a.brokers...), Topic: a.name, Balancer: byKey}
+
+	// Applications would otherwise share the default transport's connections and metadata.
+	writer.Transport = &kafka.Transport{Dial: kafka.DefaultTransport.(*kafka.Transport).Dial}
+	if a.acksAll() {
+		writer.RequiredAcks = kafka.RequireAll
+	}
 	if a.has("tuned") {
 		config.Dialer = &kafka.Dialer{Timeout: time.Second}
 		config.MaxWait = 2 * time.Second

@@ -28,6 +28,9 @@ var clients = map[string]func(app) sender{"franz-go": startFranz, "sarama": star
 
 func (a app) has(option string) bool { return strings.Contains(a.name, "."+option) }
 
+// acksAll reports whether the application replaces its library's default for acks, as each with an option does.
+func (a app) acksAll() bool { return strings.Contains(a.name, ".") }
+
 func (a app) read(value []byte) { fmt.Printf("%s read %s\n", a.name, value) }
 
 func check(err error) {

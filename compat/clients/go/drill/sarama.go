@@ -23,10 +23,12 @@ func (c claims) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.C
 
 func startSarama(a app) sender {
 	config := sarama.NewConfig()
-	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Producer.Return.Successes = true
 	config.Producer.Partitioner = sarama.NewManualPartitioner
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
+	if a.acksAll() {
+		config.Producer.RequiredAcks = sarama.WaitForAll
+	}
 	if a.has("rack") {
 		config.RackID = rack
 	}
