@@ -3,11 +3,8 @@ package load
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,9 +12,6 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
-
-// stampBytes is the size of the run ID and the send time at the start of an end-to-end value.
-const stampBytes = 16
 
 // failurePause follows a poll that has only errors.
 const failurePause = 50 * time.Millisecond
@@ -45,17 +39,19 @@ func Consume(ctx context.Context, o Options) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	unread := map[int32]int64{}
+	rest := remainder{}
 	for partition, end := range ends[o.Topic] {
-		if end.Offset > starts[o.Topic][partition].Offset {
-			unread[partition] = end.Offset
+		if start := starts[o.Topic][partition]; end.Offset > start.Offset {
+			rest[partition] = unread{next: start.Offset, end: end.Offset, since: time.Now()}
 		}
 	}
 	client.AddConsumePartitions(positions(starts))
 	var m meter
 	failed := unreadable{}
-	result, err := o.run(ctx, &m, []worker{func(ctx context.Context) error { return o.readTo(ctx, client, unread, failed, &m) }})
-	if err == nil && result.Records == 0 && len(unread) > 0 && len(failed) == 0 { // A broker delays the error of an unreadable object.
+	read := func(ctx context.Context) error { return o.readTo(ctx, client, rest, failed, &m) }
+	result, err := o.run(ctx, &m, []worker{read}, func(*Result) {})
+	rest.addTo(&result, time.Now())                                             // The worker, which owns rest, has ended only now.
+	if err == nil && result.Records == 0 && len(rest) > 0 && len(failed) == 0 { // A broker delays the error of an unreadable object.
 		last, cancel := context.WithTimeout(ctx, lastFetchTimeout)
 		defer cancel()
 		if fetches := client.PollFetches(last); last.Err() == nil {
@@ -68,9 +64,9 @@ func Consume(ctx context.Context, o Options) (Result, error) {
 	return result, err
 }
 
-// readTo reads until each partition in unread has reached its offset.
-func (o Options) readTo(ctx context.Context, client *kgo.Client, unread map[int32]int64, failed unreadable, m *meter) error {
-	for read := int64(0); len(unread) > 0; {
+// readTo reads until each partition in rest has reached its end, or the load has its records.
+func (o Options) readTo(ctx context.Context, client *kgo.Client, rest remainder, failed unreadable, m *meter) error {
+	for read := int64(0); len(rest) > 0; {
 		fetches := client.PollFetches(ctx)
 		if err := failed.update(fetches); err != nil {
 			return err
@@ -85,61 +81,14 @@ func (o Options) readTo(ctx context.Context, client *kgo.Client, unread map[int3
 			m.count(r.Value)
 			if read++; read == o.Records {
 				clear(failed)
+				clear(rest)
 				return nil
 			}
 		}
-		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			if n := len(p.Records); n > 0 && p.Records[n-1].Offset+1 >= unread[p.Partition] {
-				delete(unread, p.Partition)
-			}
-		})
+		rest.advance(fetches, time.Now())
 	}
 	clear(failed)
 	return nil
-}
-
-// EndToEnd measures the time from producing a record to consuming it. It ignores the records of other producers.
-// Values must have at least 16 bytes.
-func EndToEnd(ctx context.Context, o Options) (Result, error) {
-	if slices.ContainsFunc(o.Values, func(v []byte) bool { return len(v) < stampBytes }) {
-		return Result{}, fmt.Errorf("an end-to-end load needs values of at least %d bytes", stampBytes)
-	}
-	client, err := o.NewClient()
-	if err != nil {
-		return Result{}, err
-	}
-	defer client.Close()
-	ends, err := o.offsets(ctx, kadm.NewClient(client).ListEndOffsets)
-	if err != nil {
-		return Result{}, err
-	}
-	client.AddConsumePartitions(positions(ends))
-	var acks, m meter
-	acks.reset()
-	runID, epoch := rand.Uint64(), time.Now()
-	workers := o.producers(&acks, func(value []byte) []byte {
-		value = slices.Clone(value)
-		binary.BigEndian.PutUint64(value, runID)
-		binary.BigEndian.PutUint64(value[8:], uint64(time.Since(epoch)))
-		return value
-	})
-	return o.run(ctx, &m, append(workers, func(ctx context.Context) error {
-		for read := int64(0); o.Records == 0 || read < o.Records; {
-			fetches := client.PollFetches(ctx)
-			if err := fetches.Err(); err != nil {
-				return err
-			}
-			now := time.Since(epoch)
-			for r := range fetches.RecordsAll() {
-				if len(r.Value) >= stampBytes && binary.BigEndian.Uint64(r.Value) == runID {
-					m.count(r.Value)
-					m.observe(now - time.Duration(binary.BigEndian.Uint64(r.Value[8:])))
-					read++
-				}
-			}
-		}
-		return nil
-	}))
 }
 
 func (o Options) offsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (kadm.ListedOffsets, error) {

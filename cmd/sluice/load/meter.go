@@ -15,6 +15,25 @@ type Result struct {
 	Bytes               int64
 	Elapsed             time.Duration
 	P50, P99, P999, Max time.Duration
+
+	// The fields below are set in the result that a load returns, and not in its progress. They include the warm-up.
+
+	// Outstanding counts the records that were not acknowledged in Produce, and not consumed in EndToEnd. In Consume, it
+	// counts unread offsets, not all of which need hold a record.
+	Outstanding int64
+	// OldestOutstanding is their longest wait. In Consume, a wait begins with the partition's last record.
+	OldestOutstanding time.Duration
+	// Missing counts the records that the consumer of EndToEnd has passed without reading them. They are not outstanding.
+	Missing int64
+	// Repeated counts the further copies that the consumer of EndToEnd has read. They are not in Records.
+	Repeated int64
+}
+
+func (r *Result) addOutstanding(records int64, age time.Duration) {
+	if records > 0 {
+		r.Outstanding += records
+		r.OldestOutstanding = max(r.OldestOutstanding, age)
+	}
 }
 
 const maxLatency = time.Hour

@@ -27,7 +27,12 @@ func RandomValues(size int) [][]byte {
 // Produce measures acknowledged records and the latency of their acknowledgements.
 func Produce(ctx context.Context, o Options) (Result, error) {
 	var m meter
-	return o.run(ctx, &m, o.producers(&m, nil))
+	producers, workers := o.producers(&m, nil)
+	return o.run(ctx, &m, workers, func(r *Result) {
+		for _, p := range producers {
+			p.backlog.addTo(r, time.Now())
+		}
+	})
 }
 
 // producer sends every nth record of the load.
@@ -35,15 +40,18 @@ type producer struct {
 	Options
 	first, step int64
 	acks        *meter
-	stamp       func(value []byte) []byte // nil sends values unchanged
+	stamper     *stamper // nil sends values unchanged
+	backlog     backlog
 }
 
-func (o Options) producers(acks *meter, stamp func([]byte) []byte) []worker {
-	workers := make([]worker, max(o.Clients, 1))
-	for i := range workers {
-		workers[i] = (&producer{o, int64(i), int64(len(workers)), acks, stamp}).send
+func (o Options) producers(acks *meter, s *stamper) (producers []*producer, workers []worker) {
+	step := int64(max(o.Clients, 1))
+	for first := range step {
+		p := &producer{Options: o, first: first, step: step, acks: acks, stamper: s}
+		producers = append(producers, p)
+		workers = append(workers, p.send)
 	}
-	return workers
+	return producers, workers
 }
 
 func (p *producer) send(ctx context.Context) error {
@@ -59,16 +67,21 @@ func (p *producer) send(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	acked := make(chan struct{}, 1)
-	count := func(r *kgo.Record, err error) {
-		if err != nil {
-			fail(err)
-			return
-		}
-		p.acks.count(r.Value)
-		if p.Sync {
-			acked <- struct{}{}
+	promiseOf := func(c *cohort, timed bool) func(*kgo.Record, error) {
+		return func(r *kgo.Record, err error) {
+			if err != nil {
+				fail(err)
+				return
+			}
+			p.acknowledge(r, c, timed)
+			if p.Sync {
+				acked <- struct{}{}
+			}
 		}
 	}
+
+	var current *cohort
+	var untimed func(*kgo.Record, error)
 	start := time.Now()
 	for n := p.first; ctx.Err() == nil && (p.Records == 0 || n < p.Records); n += p.step {
 		if p.Rate > 0 {
@@ -77,14 +90,13 @@ func (p *producer) send(ctx context.Context) error {
 				break
 			}
 		}
-		promise := count
+		promise := untimed
 		if p.Sync || p.Rate > 0 || n/p.step%sampleEvery == 0 {
-			sent := time.Now()
-			promise = func(r *kgo.Record, err error) {
-				p.acks.observe(time.Since(sent))
-				count(r, err)
-			}
+			current = p.backlog.begin(time.Now())
+			promise = promiseOf(current, true)
+			untimed = promiseOf(current, false)
 		}
+		current.unacknowledged.Add(1)
 		client.Produce(ctx, p.record(n), promise)
 		if p.Sync {
 			select {
@@ -97,13 +109,25 @@ func (p *producer) send(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
+// acknowledge counts a record. A timed one is the first of its cohort.
+func (p *producer) acknowledge(r *kgo.Record, c *cohort, timed bool) {
+	if timed {
+		p.acks.observe(time.Since(c.sent))
+	}
+	c.unacknowledged.Add(-1)
+	p.acks.count(r.Value)
+	if p.stamper != nil {
+		p.stamper.transit.acknowledge(stampOf(r.Value), r.Partition)
+	}
+}
+
 func (p *producer) record(n int64) *kgo.Record {
 	r := &kgo.Record{Value: p.Values[n%int64(len(p.Values))]}
 	if p.Keyed {
 		r.Key = strconv.AppendInt(append(make([]byte, 0, 16), "key-"...), n, 10)
 	}
-	if p.stamp != nil {
-		r.Value = p.stamp(r.Value)
+	if p.stamper != nil {
+		r.Value = p.stamper.stamp(p.first, r.Value)
 	}
 	return r
 }

@@ -44,8 +44,8 @@ type worker func(context.Context) error
 
 var errFinished = errors.New("the load has finished")
 
-// run measures the workers. If parent ends, it returns the result so far.
-func (o Options) run(parent context.Context, m *meter, workers []worker) (Result, error) {
+// run measures the workers. If parent ends, it returns the result so far. finish adds the records that have not completed.
+func (o Options) run(parent context.Context, m *meter, workers []worker, finish func(*Result)) (Result, error) {
 	ctx, cancel := context.WithCancelCause(parent)
 	var running, owner sync.WaitGroup
 	defer owner.Wait()
@@ -82,10 +82,13 @@ func (o Options) run(parent context.Context, m *meter, workers []worker) (Result
 			cancel(fmt.Errorf("no record completed for %v: %w", o.Timeout, context.DeadlineExceeded))
 		}
 	}
+
+	result := report()
+	finish(&result)
 	if err := context.Cause(ctx); !errors.Is(err, errFinished) {
-		return report(), err
+		return result, err
 	}
-	return report(), nil
+	return result, nil
 }
 
 // pause waits for d and reports whether ctx is still live.
