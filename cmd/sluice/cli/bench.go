@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,13 +33,17 @@ type benchRun struct {
 	size     int
 	minSize  int
 	form     string
+	endToEnd bool
 }
 
 func (e *env) benchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure throughput and latency of any Kafka cluster",
-		Long:  "The topic must exist. produce and e2e leave random records in it, so use a topic of its own.",
+		Long: `The topic must exist. produce and e2e leave random records in it, so use a topic of its own.
+
+Rates and latencies cover completed records. OUTSTANDING counts those that still waited at the end, and OLDEST-MS is
+their longest wait. A stall, and missing or repeated records, cause a warning but do not change the exit status.`,
 		Example: `  sluice topic create bench -p 12
   sluice bench produce bench
   sluice bench consume bench
@@ -50,7 +53,10 @@ func (e *env) benchCommand() *cobra.Command {
 	}
 	produce := benchRun{run: load.Produce, producer: &produceFlags{linger: 5 * time.Millisecond, partition: -1}}
 	consume := benchRun{run: load.Consume}
-	e2e := benchRun{run: load.EndToEnd, producer: &produceFlags{partition: -1}, options: load.Options{Rate: 1000}, minSize: minEndToEndValue}
+	e2e := benchRun{
+		run: load.EndToEnd, endToEnd: true, producer: &produceFlags{partition: -1},
+		options: load.Options{Rate: 1000}, minSize: minEndToEndValue,
+	}
 	cmd.AddCommand(produce.command(e, &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write random records and measure their acknowledgements",
@@ -61,12 +67,15 @@ func (e *env) benchCommand() *cobra.Command {
 	}), consume.command(e, &cobra.Command{
 		Use:   "consume TOPIC",
 		Short: "Read a topic from start to end and measure the rate",
+		Long:  "OUTSTANDING counts unread offsets. OLDEST-MS is the longest time since an unfinished partition returned a record.",
 		Example: `  sluice bench consume bench
   sluice bench consume bench --duration 30s
   sluice bench consume bench --records 1000000 -o json`,
 	}), e2e.command(e, &cobra.Command{
 		Use:   "e2e TOPIC",
 		Short: "Measure the latency from producer to consumer",
+		Long: `MISSING counts records that the consumer has passed without reading them, and REPEATED those that it read again.
+Both include the warm-up. A lost record is outstanding until a later one of its producer and partition arrives.`,
 		Example: `  sluice bench e2e bench
   sluice bench e2e bench --rate 5000 --warm-up 5s --duration 1m
   sluice bench e2e bench -o json | jq .p99_ms`,
@@ -150,9 +159,10 @@ func (e *env) bench(b *benchRun) error {
 		}
 		o.Timeout, o.Progress = e.timeout, e.benchProgress(&throttle)
 		result, err := b.run(e.ctx, o)
-		if throttle.until.Load() != nil {
+		if throttle.ever() {
 			e.say("a broker throttled this run, so the result reflects a quota; see: sluice quota list")
 		}
+		b.warn(e, result)
 		if errors.Is(err, kerr.MessageTooLarge) {
 			return fmt.Errorf("%w; a batch must hold one record and its headers, and fit the topic's max.message.bytes: "+
 				"adjust --record-size or --batch-size", err)
@@ -160,28 +170,8 @@ func (e *env) bench(b *benchRun) error {
 		if err != nil && e.ctx.Err() == nil { // An interrupted run still prints its result.
 			return err
 		}
-		return errors.Join(show(e, b.form, benchListing(b.producer != nil), []benchRow{benchRowOf(o.Topic, result)}), err)
+		return errors.Join(show(e, b.form, b.listing(), []benchRow{b.row(result)}), err)
 	})
-}
-
-// throttleWatch records the latest end of a delay that a broker has imposed for a quota.
-type throttleWatch struct{ until atomic.Pointer[time.Time] }
-
-// OnBrokerThrottle implements kgo.HookBrokerThrottle.
-func (w *throttleWatch) OnBrokerThrottle(_ kgo.BrokerMetadata, delay time.Duration, _ bool) {
-	for end := time.Now().Add(delay); delay > 0; {
-		if old := w.until.Load(); old != nil && old.After(end) || w.until.CompareAndSwap(old, &end) {
-			return
-		}
-	}
-}
-
-// note returns the suffix of a progress line for the period that has just ended.
-func (w *throttleWatch) note(period time.Duration) string {
-	if end := w.until.Load(); end != nil && time.Since(*end) < period {
-		return "  throttled by a broker quota"
-	}
-	return ""
 }
 
 // benchProgress returns a function that prints the rate of each second.
@@ -194,45 +184,4 @@ func (e *env) benchProgress(throttle *throttleWatch) func(load.Result) {
 			last = r
 		}
 	}
-}
-
-type benchRow struct {
-	Topic      string  `json:"topic"`
-	Records    int64   `json:"records"`
-	Bytes      int64   `json:"bytes"`
-	DurationMs float64 `json:"duration_ms"`
-	RecordRate float64 `json:"records_per_second"`
-	ByteRate   float64 `json:"bytes_per_second"`
-	P50Ms      float64 `json:"p50_ms,omitempty"`
-	P99Ms      float64 `json:"p99_ms,omitempty"`
-	P999Ms     float64 `json:"p999_ms,omitempty"`
-	MaxMs      float64 `json:"max_ms,omitempty"`
-}
-
-func benchRowOf(topic string, r load.Result) benchRow {
-	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1e3 }
-	seconds := max(r.Elapsed, time.Microsecond).Seconds()
-	return benchRow{
-		Topic: topic, Records: r.Records, Bytes: r.Bytes, DurationMs: ms(r.Elapsed),
-		RecordRate: float64(r.Records) / seconds, ByteRate: float64(r.Bytes) / seconds,
-		P50Ms: ms(r.P50), P99Ms: ms(r.P99), P999Ms: ms(r.P999), MaxMs: ms(r.Max),
-	}
-}
-
-func benchListing(latency bool) listing[benchRow] {
-	l := listing[benchRow]{single: true, name: func(r benchRow) string { return r.Topic }}
-	add := func(head string, decimals int, of func(benchRow) float64) {
-		l.columns = append(l.columns, column[benchRow]{head: head, cell: func(r benchRow) string { return fmt.Sprintf("%.*f", decimals, of(r)) }})
-	}
-	add("RECORDS", 0, func(r benchRow) float64 { return float64(r.Records) })
-	add("SECONDS", 1, func(r benchRow) float64 { return r.DurationMs / 1e3 })
-	add("RECORDS/S", 0, func(r benchRow) float64 { return r.RecordRate })
-	add("MB/S", 1, func(r benchRow) float64 { return r.ByteRate / 1e6 })
-	if latency {
-		add("P50-MS", 2, func(r benchRow) float64 { return r.P50Ms })
-		add("P99-MS", 2, func(r benchRow) float64 { return r.P99Ms })
-		add("P99.9-MS", 2, func(r benchRow) float64 { return r.P999Ms })
-		add("MAX-MS", 2, func(r benchRow) float64 { return r.MaxMs })
-	}
-	return l
 }

@@ -28,6 +28,9 @@ func TestBenchCountsEveryRecord(t *testing.T) {
 			if row.Records != step.records || row.Bytes != step.bytes || timed != (row.P50Ms > 0) || row.P50Ms > row.MaxMs {
 				t.Errorf("%s: %+v, want %d records of %d bytes", step.args, row, step.records, step.bytes)
 			}
+			if row.Outstanding != 0 || (row.Missing != nil) != strings.HasPrefix(step.args, "e2e") {
+				t.Errorf("%s: %+v, want no outstanding record, and a count of missing ones only from e2e", step.args, row)
+			}
 		}
 	})
 }
