@@ -75,7 +75,7 @@ func TestOnlyAnInsistingClientGetsAGuess(t *testing.T) {
 		}
 
 		for _, version := range librdkafkaVersions {
-			if got, want := ask(version, time.Second), "[-1][-1][-1][-1][-1][2] throttled [-1]"; got != want {
+			if got, want := ask(version, time.Second), "[-1][-1][-1][-1][-1][2][-1]"; got != want {
 				t.Errorf("version %d, a waiting client: got %s, want %s", version, got, want)
 			}
 			if got, want := ask(version, 4*time.Second), strings.Repeat("[-1]", 7); got != want {

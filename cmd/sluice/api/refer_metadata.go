@@ -94,7 +94,6 @@ func (op *metadataOp) patience() time.Duration {
 }
 
 func applyDecision(resp *kmsg.MetadataResponse, d referral.Decision) {
-	resp.ThrottleMillis = int32(d.Throttle.Milliseconds())
 	for _, guess := range d.Guesses {
 		p := &resp.Topics[guess.At.Topic].Partitions[guess.At.Partition]
 		p.ErrorCode = 0

@@ -119,8 +119,6 @@ func (r *Request) throttleResponse(resp kmsg.Response) {
 		r.throttle(foundBytes(resp.Answer))
 	case *phases.InitProducerIDResponse:
 		resp.Known.ThrottleMillis = r.throttle(0)
-	case *kmsg.MetadataResponse: // A referral may have set a throttle.
-		resp.ThrottleMillis = max(resp.ThrottleMillis, r.throttle(0))
 	case kmsg.SetThrottleResponse:
 		resp.SetThrottle(r.throttle(0))
 	default:

@@ -7,10 +7,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// guessThrottle makes a client that prefers an idle connection choose another one. It exceeds the backoff between two
-// Metadata requests, and need not follow the distance.
-const guessThrottle = 2 * time.Second
-
 // briefWait is how long a response waits for a broken connection to be refused or restored, or for replicas to open. It
 // need not follow the distance, because a wait for an election follows it.
 const briefWait = 150 * time.Millisecond
@@ -65,11 +61,10 @@ const (
 
 // Decision is the outcome for a Metadata request.
 type Decision struct {
-	Action   Action
-	Awaited  []Position // After Wait, another decision is due once none of these is electing.
-	Held     []Position // These, and those that get only a brief wait.
-	Guesses  []Guess
-	Throttle time.Duration
+	Action  Action
+	Awaited []Position // After Wait, another decision is due once none of these is electing.
+	Held    []Position // These, and those that get only a brief wait.
+	Guesses []Guess
 }
 
 // Guess replaces the leader of an entry, and removes its error. Its Node may be NoNode.
@@ -162,9 +157,6 @@ func (m Metadata) refer(c *Connection) Decision {
 	}
 
 	var d Decision
-	if insists {
-		d.Throttle = guessThrottle
-	}
 	if insists || m.Client.Is(NeedsGuess) {
 		for _, t := range m.Topics {
 			d.Guesses = append(d.Guesses, m.guessLeaders(t, insists || m.AllTopics)...)
