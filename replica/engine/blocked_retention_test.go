@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -95,6 +97,47 @@ func TestLeaderThatCannotWriteAppliesTheHighestLogStart(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if p.LogStart() != end {
 			t.Errorf("the log starts at %d, want %d", p.LogStart(), end)
+		}
+	})
+}
+
+func TestLeaderThatCannotCommitProposesALogStartOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFabric(t, 3)
+		defer f.close()
+		f.allUp()
+
+		spec := Spec{Replicas: on(1, 2, 3)}
+		spec.Config.RetentionAge = time.Minute
+		f.open(spec)
+		p := f.leader()
+		mustCommit(t, p, "old")
+		f.same(1, 2, 3)
+		before, _ := p.log.RaftStorage().LastIndex()
+
+		f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool { return m.Type == pb.MsgApp })
+		time.Sleep(16 * time.Minute) // three retention checks
+
+		deleted := make(chan error, 1)
+		go func() {
+			_, err := p.DeleteRecords(1)
+			deleted <- err
+		}()
+		time.Sleep(time.Second)
+		if after, _ := p.log.RaftStorage().LastIndex(); after != before+1 || p.LogStart() != 0 {
+			t.Errorf("the log has %d new entries and starts at %d, want one that is not committed", after-before, p.LogStart())
+		}
+
+		f.intercept(func(kafkaproto.NodeID, *pb.Message) bool { return false })
+		if err := <-deleted; err != nil || p.LogStart() != 1 {
+			t.Errorf("after the commit, DeleteRecords returns %v and the log starts at %d", err, p.LogStart())
+		}
+
+		// Only an entry that awaits its commit prevents another one.
+		p.MoveLogStart(1)
+		time.Sleep(time.Second)
+		if after, _ := p.log.RaftStorage().LastIndex(); after != before+2 {
+			t.Errorf("the log has %d new entries after a committed log start was repeated, want 2", after-before)
 		}
 	})
 }

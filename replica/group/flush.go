@@ -115,6 +115,7 @@ func (g *Group) requestVoteLater(m pb.Message) {
 
 func (g *Group) roleMoved() {
 	g.calm, g.wanted = 0, 0
+	g.starts = 0
 	g.role.Ready = false
 	g.out.RoleChanged = true
 }
@@ -348,6 +349,10 @@ func (g *Group) apply(m *pb.Message) {
 			if g.role.Leading && e.Term == g.role.Term && !g.role.Ready {
 				g.role.Ready = true
 				g.out.RoleChanged = true
+			}
+		case store.EntryLogStart:
+			if e.Term == g.role.Term {
+				g.starts = max(0, g.starts-1)
 			}
 		case store.EntryConf, store.EntryConfV2:
 			g.applyConf(e)

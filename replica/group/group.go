@@ -85,6 +85,7 @@ type Group struct {
 	role      Role
 	hw        kafkaproto.Offset
 	wanted    kafkaproto.Offset // of a leader: the log start that was proposed last
+	starts    int               // of a leader: the log starts of its term that are not applied yet
 
 	staged *store.Staging // files of a snapshot that was stepped
 
@@ -233,13 +234,17 @@ func (g *Group) notLeader() error {
 	return kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker does not lead %s", g.log.TP())
 }
 
-// ProposeLogStart proposes that the log begins at start (DeleteRecords and retention).
+// ProposeLogStart proposes that the log begins at start (DeleteRecords and retention). It adds no entry if one that
+// awaits its commit goes as far, because repeated entries would accumulate for as long as nothing commits.
 func (g *Group) ProposeLogStart(start kafkaproto.Offset) error {
 	if !g.role.Leading {
 		return g.notLeader()
 	}
-	if g.blockEr != nil && start <= g.wanted { // repeated entries would accumulate in memory
+	if g.blockEr != nil && start <= g.wanted {
 		g.log.Obsolete(g.wanted)
+		return nil
+	}
+	if g.starts > 0 && start <= g.wanted {
 		return nil
 	}
 
@@ -249,6 +254,7 @@ func (g *Group) ProposeLogStart(start kafkaproto.Offset) error {
 	}
 	if err == nil {
 		g.wanted = max(g.wanted, start)
+		g.starts++
 	}
 	if err == nil && g.blockEr != nil {
 		g.log.Obsolete(start)
