@@ -79,9 +79,10 @@ type Opener interface {
 
 // Engine holds this broker's partitions.
 type Engine struct {
-	store *store.Store
-	clock clock.Clock
-	log   *slog.Logger
+	store    *store.Store
+	clock    clock.Clock
+	log      *slog.Logger
+	retryLog *slog.Logger // limits the warnings of what Raft retries
 
 	self         kafkaproto.NodeID
 	lagTicks     int
@@ -126,6 +127,7 @@ func New(o Options) *Engine {
 		self: o.Self, transport: o.Transport, files: o.Files, onLeadership: o.OnLeadership, onPlaced: o.OnPlaced,
 		onUnusable: o.OnUnusable, onEligible: o.OnEligible, onStranded: o.OnStranded, onShortage: o.OnShortage, mayRemove: o.MayRemove}
 	e.managed.mayVoteWith, e.lazyCommit, e.mayReplace = o.MayVoteWith, o.LazyCommit, o.MayReplace
+	e.retryLog = limitWarnings(e.log, e.clock)
 	e.windows.e = e
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)

@@ -49,6 +49,7 @@ type testBroker struct {
 	engine  *Engine
 	reserve int64  // from the next start on
 	walDir  string // likewise
+	logs    logLines
 	placed  [][]Replica
 	sent    atomic.Int64
 	streams atomic.Int64
@@ -133,7 +134,7 @@ func (b *testBroker) start() {
 	if err != nil {
 		b.f.t.Fatal(err)
 	}
-	b.engine = New(Options{Store: b.store, Clock: clock.System, Logger: slog.New(slog.DiscardHandler), Self: b.node, Transport: b, Files: b, LagMax: 10 * time.Second,
+	b.engine = New(Options{Store: b.store, Clock: clock.System, Logger: b.logs.logger(), Self: b.node, Transport: b, Files: b, LagMax: 10 * time.Second,
 		LazyCommit: true,
 		OnStranded: func() { b.stranded.Add(1) },
 		OnPlaced: func(_ *Partition, on []Replica) {

@@ -125,7 +125,7 @@ func (e *Engine) newReplicated(p *Partition, s *Spec) (*replicated, error) {
 	if err := p.log.StartReplica(s.firstConf(p.log, r.self)); err != nil {
 		return nil, err
 	}
-	g, err := group.New(group.Config{Log: p.log, Self: r.self, Logger: e.log, Prompt: s.Managed, LazyCommit: e.lazyCommit, Disk: r})
+	g, err := group.New(group.Config{Log: p.log, Self: r.self, Logger: e.retryLog, Prompt: s.Managed, LazyCommit: e.lazyCommit, Disk: r})
 	if err != nil {
 		return nil, err
 	}
@@ -298,7 +298,7 @@ func (r *replicated) stepAll(after *after) {
 			continue
 		}
 		if err := r.g.Step(&s.msgs[i]); err != nil {
-			r.e.log.Warn("rejected a Raft message; Raft treats it as lost and retries; check the sender if this persists",
+			r.e.retryLog.Warn("rejected a Raft message; Raft treats it as lost and retries; check the sender if this persists",
 				"partition", r.p.tp.String(), "replica", s.msgs[i].Raft.From, "error", err)
 		}
 	}

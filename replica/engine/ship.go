@@ -181,7 +181,8 @@ func (r *replicated) fetch(m pb.Message) {
 			r.e.store.Jobs().Report(jobs.Job{Name: "snapshot_transfer", Partition: r.p.tp}, err)
 		}
 		if err != nil && !errors.Is(err, errStillNeeded) {
-			r.e.log.Warn("failed to fetch a snapshot; the leader will retry", "partition", r.p.tp.String(), "from", node, "error", err)
+			r.e.retryLog.Warn("failed to fetch a snapshot; the leader will retry",
+				"partition", r.p.tp.String(), "from", node, "error", err)
 		}
 		r.do(func(g *group.Group) {
 			r.fetching = false
@@ -191,7 +192,7 @@ func (r *replicated) fetch(m pb.Message) {
 			}
 			m.Snapshot = snap
 			if err := g.StepSnapshot(m, staged); err != nil {
-				r.e.log.Warn("rejected a Raft snapshot; the replica lags until the leader retries",
+				r.e.retryLog.Warn("rejected a Raft snapshot; the replica lags until the leader retries",
 					"partition", r.p.tp.String(), "error", err)
 			}
 		})
