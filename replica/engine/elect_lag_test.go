@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -84,4 +85,42 @@ func TestElectStopsWaiting(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Each retry for a lagging replica waits for a turn, here after four rounds of transfers that time out.
+func TestLargeElectionEndsBeforeItsForwarderGivesUp(t *testing.T) {
+	const partitions, forwarderTimeout = 1 + 4*turnsAtOnce, 5 * time.Second
+
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		all := []Election{{Partition: partitionID(1), To: 3}}
+		for i := 2; i <= partitions; i++ {
+			spec := Spec{ID: partitionID(1), TP: partitionName(1), Replicas: on(1, 2, 3)}
+			spec.ID.Partition = int32(i)
+			spec.TP.Partition = int32(i)
+			for _, b := range slices.Backward(f.brokers) { // The preferred leader campaigns at once.
+				if err := b.engine.Open(spec); err != nil {
+					t.Fatal(err)
+				}
+			}
+			all = append(all, Election{Partition: spec.ID, To: 2})
+		}
+		time.Sleep(time.Second)
+
+		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
+			return m.Type == pb.MsgTimeoutNow || (to == 3 && m.Type == pb.MsgApp)
+		})
+		mustCommit(t, p, "missed")
+		time.Sleep(2 * tickEvery)
+
+		began := time.Now()
+		errs := f.brokers[0].engine.Elect(t.Context(), all)
+		if took := time.Since(began); took < catchUpLimit || took >= forwarderTimeout {
+			t.Errorf("the election took %v, want between %v and %v", took, catchUpLimit, forwarderTimeout)
+		}
+		for i, err := range errs {
+			if !errors.Is(err, kerr.PreferredLeaderNotAvailable) {
+				t.Errorf("partition %d: got %v", all[i].Partition.Partition, err)
+			}
+		}
+	})
 }
