@@ -1,6 +1,9 @@
 package engine
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+)
 
 func TestQuiescenceTransitions(t *testing.T) {
 	idleTicks := func(n int) func(*quiescence) {
@@ -37,4 +40,28 @@ func TestQuiescenceTransitions(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestCheckQuiescenceFindsPendingWork(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		writeUntilCalm(t, f, p)
+		if err := p.CheckQuiescence(); err != nil {
+			t.Errorf("in an idle group: %v", err)
+		}
+
+		f.isolate(3, true)
+		mustCommit(t, p, "missed")
+		synctest.Wait()
+		if err := p.CheckQuiescence(); err != nil {
+			t.Errorf("in a group with ticks: %v", err)
+		}
+
+		r := p.rep.Load()
+		r.mu.Lock()
+		r.quiescence.rest()
+		r.mu.Unlock()
+		if err := p.CheckQuiescence(); err == nil {
+			t.Error("a quiescent leader has a follower that lags, and the check passes")
+		}
+	})
 }
