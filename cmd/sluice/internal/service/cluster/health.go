@@ -26,7 +26,12 @@ type HealthReport struct {
 	Notes []string `json:"notes,omitempty"`
 	// Summary counts the brokers and partitions.
 	Summary string `json:"-"`
+
+	claims workClaims
 }
+
+// workClaims is what the first line of HealthReport.Works says of at least one partition.
+type workClaims struct{ reads, writes bool }
 
 // Symptom is one problem or risk.
 type Symptom struct {
@@ -115,8 +120,9 @@ func (v *View) classify(p *Partition) string {
 
 // Health evaluates the brokers and partitions.
 func (v *View) Health() HealthReport {
+	works, claims := v.works()
 	r := HealthReport{
-		Degraded: []Symptom{}, Todo: []string{}, Works: []string{v.works()}, Notes: v.notes(),
+		Degraded: []Symptom{}, Todo: []string{}, Works: []string{works}, Notes: v.notes(),
 		Warnings: slices.Concat(v.warnings(), v.quorumWarnings()),
 		Summary:  fmt.Sprintf("%s up, %s", count(v.UpCount(), "broker"), v.counts()),
 	}
@@ -124,6 +130,8 @@ func (v *View) Health() HealthReport {
 		r.Degraded, r.Todo, r.Works = shared, []string{shared[0].Remedy}, []string{"unknown: this listener does not reach each broker"}
 		return r
 	}
+
+	r.claims = claims
 	for i := range v.Brokers {
 		r.Degraded = append(r.Degraded, v.brokerSymptoms(&v.Brokers[i])...)
 	}
@@ -262,31 +270,47 @@ func (v *View) Obstacle(topic string, partition int32) string {
 	return ""
 }
 
-func (v *View) works() string {
+func (v *View) works() (string, workClaims) {
 	all := len(v.Partitions)
 	led := all - len(v.Where((*Partition).Leaderless))
 	readable := led - len(v.Where(v.awaitsSpace))
 	writable := len(v.Where(func(p *Partition) bool { return v.obstacle(p) == "" }))
+	claims := workClaims{reads: readable > 0, writes: writable > 0}
+
 	switch {
 	case all == 0 && v.hiddenReplicas() > 0:
-		return "unknown: you may not describe any topic"
+		return "unknown: you may not describe any topic", claims
 	case all == 0:
-		return "there are no partitions yet"
+		return "there are no partitions yet", claims
 	case led == 0:
-		return "nothing: no partition has a reachable leader"
+		return "nothing: no partition has a reachable leader", claims
 	case writable == all && all == 1:
-		return "the only partition can be read and written"
+		return "the only partition can be read and written", claims
 	case writable == all:
-		return fmt.Sprintf("all %s can be read and written", count(all, "partition"))
+		return fmt.Sprintf("all %s can be read and written", count(all, "partition")), claims
 	}
-	return fmt.Sprintf("%d of %s can be read, %d written", readable, count(all, "partition"), writable)
+	return fmt.Sprintf("%d of %s can be read, %d written", readable, count(all, "partition"), writable), claims
 }
 
-// qualifyWorks limits the count of writable partitions, which rests on metadata, if a broker reports a stall.
+// qualifyWorks limits the counts of usable partitions, which rest on metadata, by the failures that brokers report.
 func (r *HealthReport) qualifyWorks() {
-	stalled := slices.ContainsFunc(r.Degraded, func(s Symptom) bool { return s.Kind == "disk_stalled" || s.Kind == "commit_stalled" })
-	if stalled && strings.HasSuffix(r.Works[0], "written") {
-		r.Works[0] += ", except where the stall blocks writes"
+	lists := func(kinds ...string) bool {
+		return slices.ContainsFunc(r.Degraded, func(s Symptom) bool { return slices.Contains(kinds, s.Kind) })
+	}
+
+	var exceptions []string
+	if r.claims.writes && lists("disk_stalled", "commit_stalled") {
+		exceptions = append(exceptions, "the stall blocks writes")
+	}
+	if r.claims.writes && lists("writes_failing") {
+		exceptions = append(exceptions, "writes fail")
+	}
+	if r.claims.reads && lists("reads_failing") {
+		exceptions = append(exceptions, "reads fail")
+	}
+
+	if len(exceptions) > 0 {
+		r.Works[0] += ", except where " + strings.Join(exceptions, " or ")
 	}
 }
 

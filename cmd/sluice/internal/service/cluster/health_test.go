@@ -135,20 +135,34 @@ func TestObstacleNamesTheSelectedPartition(t *testing.T) {
 	}
 }
 
-func TestStallQualifiesWhatWorks(t *testing.T) {
-	const all, nothing = "all 3 partitions can be read and written", "nothing: no partition has a reachable leader"
-	for _, c := range []struct{ kind, works, want string }{
-		{"disk_stalled", all, all + ", except where the stall blocks writes"},
-		{"commit_stalled", all, all + ", except where the stall blocks writes"},
-		{"disk_stalled", nothing, nothing},
-		{"mirror_stalled", all, all},
+func TestProblemsQualifyWhatWorks(t *testing.T) {
+	const all, stall = "the only partition can be read and written", ", except where the stall blocks writes"
+	for _, c := range []struct {
+		kinds  string
+		inSync []int32
+		want   string
+	}{
+		{"disk_stalled", []int32{1, 2, 3}, all + stall},
+		{"commit_stalled disk_stalled", []int32{1, 2, 3}, all + stall},
+		{"writes_failing", []int32{1, 2, 3}, all + ", except where writes fail"},
+		{"reads_failing commit_stalled", []int32{1, 2, 3}, all + stall + " or reads fail"},
+		{"mirror_stalled", []int32{1, 2, 3}, all},
+		{"commit_stalled", []int32{1}, "1 of 1 partition can be read, 0 written"},
+		{"disk_stalled reads_failing", nil, "nothing: no partition has a reachable leader"},
 	} {
-		r := HealthReport{Works: []string{c.works}}
-		r.add(reported{1: {{Kind: c.kind}}})
+		v := &View{
+			Sluice: true, Brokers: []Broker{{ID: 1, State: Up}, {ID: 2, State: Up}, {ID: 3, State: Up}},
+			Partitions: []Partition{{Name: Name{"t", 0}, Leader: 1, Replicas: []int32{1, 2, 3}, InSync: c.inSync, minISR: 1}},
+		}
+		v.merge()
+		r := v.Health()
+		for kind := range strings.FieldsSeq(c.kinds) {
+			r.add(reported{1: {{Kind: kind}}})
+		}
 		r.qualifyWorks()
 
 		if r.Works[0] != c.want {
-			t.Errorf("with %s: got %q, want %q", c.kind, r.Works[0], c.want)
+			t.Errorf("with %s: got %q, want %q", c.kinds, r.Works[0], c.want)
 		}
 	}
 }
