@@ -146,6 +146,17 @@ func (p *Partition) takeFew(after *after) {
 	})
 }
 
+// AwaitsMinInSync returns the end of the oldest write that a majority has committed, but that still waits for
+// min.insync.replicas.
+func (p *Partition) AwaitsMinInSync() (end kafkaproto.Offset, waits bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.mu.few) == 0 {
+		return 0, false
+	}
+	return p.mu.few[0].end, true
+}
+
 // failAll answers err to those who wait for more than the commit.
 func (p *Partition) failAll(err error, after *after) {
 	p.mu.Lock()

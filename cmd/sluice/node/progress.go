@@ -18,8 +18,7 @@ import (
 // An offset that the samples show at the same place for stalledAfter, with records after it, is a problem.
 const progressInterval, stalledAfter = 4 * time.Second, 11 * time.Second
 
-// progressWatch finds the partitions whose high watermark or last stable offset stands still. One goroutine samples, and any
-// may read.
+// progressWatch finds the partitions whose clients keep waiting at one offset. One goroutine samples, and any may read.
 type progressWatch struct {
 	clock  clock.Clock
 	config *config.Resolver
@@ -32,19 +31,39 @@ type progressWatch struct {
 	copies copyWatch
 }
 
-// heldOffset is a high watermark below the log end, or a last stable offset below the high watermark.
+// holdCause is what the records after a heldOffset wait for.
+type holdCause int8
+
+const (
+	heldByMajority    holdCause = iota // the offset is a high watermark below the log end
+	heldByMinInSync                    // it ends the oldest committed write that waits for more replicas
+	heldByTransaction                  // it is a last stable offset below the high watermark
+)
+
+// heldOffset is an offset at which clients wait.
 type heldOffset struct {
-	partition   *engine.Partition
-	offset      kafkaproto.Offset
-	transaction bool
+	partition *engine.Partition
+	offset    kafkaproto.Offset
+	cause     holdCause
+}
+
+// heldAt returns the offset at which a partition's clients wait for a cause now, if they do.
+func heldAt(p *engine.Partition, cause holdCause) (offset kafkaproto.Offset, held bool) {
+	hw := p.HighWatermark()
+	switch cause {
+	case heldByMinInSync:
+		return p.AwaitsMinInSync()
+	case heldByTransaction:
+		stable := p.LastStable()
+		return stable, stable < hw
+	default:
+		return hw, hw < p.LogEnd()
+	}
 }
 
 func (h heldOffset) holds() bool {
-	hw := h.partition.HighWatermark()
-	if h.transaction {
-		return h.offset < hw && h.offset == h.partition.LastStable()
-	}
-	return h.offset == hw && hw < h.partition.LogEnd()
+	offset, held := heldAt(h.partition, h.cause)
+	return held && offset == h.offset
 }
 
 // watchProgress starts to sample. From then on the node reports problems.
@@ -78,12 +97,18 @@ func (w *progressWatch) close() {
 func (w *progressWatch) sample() {
 	since, before := make(map[heldOffset]time.Duration), load(&w.since)
 	for _, p := range w.engine.All() {
-		for _, h := range [...]heldOffset{{p, p.HighWatermark(), false}, {p, p.LastStable(), true}} {
-			if first, known := before[h]; known && h.holds() {
-				since[h] = first
-			} else if h.holds() {
-				since[h] = w.clock.Steady()
+		for _, cause := range [...]holdCause{heldByMajority, heldByMinInSync, heldByTransaction} {
+			offset, held := heldAt(p, cause)
+			if !held {
+				continue
 			}
+
+			h := heldOffset{partition: p, offset: offset, cause: cause}
+			first, known := before[h]
+			if !known {
+				first = w.clock.Steady()
+			}
+			since[h] = first
 		}
 	}
 	w.since.Store(&since)
@@ -99,18 +124,23 @@ func (w *progressWatch) problems(img *meta.Image) (all []host.Problem) {
 			Kind: "commit_stalled", Text: "written records are not committed, so producers and consumers wait",
 			Remedy: "check that a majority of the replicas is running, connected and able to write to its disks",
 		}
-		if h.transaction {
+		if h.cause == heldByMinInSync {
+			p.Text = "written records have not reached min.insync.replicas, so acks=all producers wait"
+			p.Remedy = "check that each replica is running, connected and able to write to its disks, or lower min.insync.replicas"
+		}
+		transaction := h.cause == heldByTransaction
+		if transaction {
 			p = host.Problem{
 				Kind: "transaction_open", Text: "read_committed consumers wait for an open transaction",
 				Remedy: `find it with "sluice txn list"; if its producer is gone, end it with "sluice txn abort ID", or with ` +
 					`"sluice txn complete" if it is prepared`,
 			}
 		}
-		if h.transaction && age > w.config.Broker().Txn.MaxTimeout {
+		if transaction && age > w.config.Broker().Txn.MaxTimeout {
 			p.Kind = "transaction_hung"
 			p.Text = "read_committed consumers wait for a transaction that is older than transaction.max.timeout.ms"
 		}
-		if link := img.Mirrored(tp.Topic); h.transaction && link != nil { // This cluster does not coordinate the transaction.
+		if link := img.Mirrored(tp.Topic); transaction && link != nil { // This cluster does not coordinate the transaction.
 			p.Remedy = `end the transaction on the source, and let the mirror copy its end; see "sluice mirror status ` + link.Mirror + `"`
 		}
 		p.Topics = []string{fmt.Sprintf("%s/%d", tp.Topic, tp.Partition)}

@@ -1,6 +1,7 @@
 package bubble
 
 import (
+	"cmp"
 	"path"
 	"syscall"
 
@@ -8,7 +9,8 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// FailFiles fails the calls in a broker's data directory that match a rule's Op and Glob with EIO, until heal or a restart.
+// FailFiles fails the calls in a broker's data directory that match a rule's Op and Glob with its Err, or else EIO, until
+// heal or a restart.
 func FailFiles(b *cluster.Broker, rule vfs.Rule) (heal func()) {
 	m := current.machine(b.DataDir())
 	m.mu.Lock()
@@ -17,7 +19,7 @@ func FailFiles(b *cluster.Broker, rule vfs.Rule) (heal func()) {
 	faults := m.disk.budget
 	faults.Hook(func(op vfs.Op, name string) error {
 		if matches, _ := path.Match(rule.Glob, path.Base(name)); matches && op&rule.Op != 0 {
-			return syscall.EIO
+			return cmp.Or[error](rule.Err, syscall.EIO)
 		}
 		return nil
 	})

@@ -87,7 +87,7 @@ var sections = []struct {
 			Cause:  "Appends to a partition have failed for 10 s.",
 			Remedy: "Fix the disk or the limit that the error names."},
 		{Name: "commit_stalled", Severity: Error, Readers: Public, Page: "operate/troubleshoot",
-			Cause:  "A partition's high watermark stands still, although records were written.",
+			Cause:  "Written records reach no majority, or fewer replicas than `min.insync.replicas`.",
 			Remedy: "Check the replicas, their disks and their connections."},
 		{Name: "reads_failing", Severity: Error, Readers: Public, Page: "operate/troubleshoot",
 			Cause:  "Fetches at one offset have failed or waited for 10 s: the records are unreadable or unavailable.",
