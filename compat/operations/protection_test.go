@@ -22,8 +22,7 @@ const protection = "sluice.deletion.protection"
 // Dynamic settings: sluice.deletion.protection.
 func TestProtectedTopic(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		audit := filepath.Join(t.TempDir(), "audit.log")
-		s := emptySite(t, 3, "sluice.audit.log.file="+audit)
+		s := emptySite(t, 3)
 		s.Sluice("topic create orders -p 1 -r 3 -c " + protection + "=true")
 		s.Sluice("topic create scratch -p 1 -r 3")
 		s.Produce("orders", 0, 10)
@@ -78,8 +77,7 @@ func TestProtectedTopic(t *testing.T) {
 		s.Sluice("topic alter orders -c " + protection + "=false")
 		s.Await("deleted topic orders", "topic delete orders --yes")
 		s.Poll("the audit event", func() bool {
-			text, _ := os.ReadFile(audit)
-			return strings.Contains(string(text), `SET `+protection+`=\"false\""}`)
+			return s.logLines(`"event":"change".*"Topic:orders","detail":"SET `+protection+`=..false..","count"`) == 1
 		})
 	})
 }

@@ -90,14 +90,17 @@ func (r *Request) audited() bool {
 
 // changed records a change. It takes an error code, because an error message may quote a secret.
 func (r *Request) changed(resource acl.Resource, code int16, format string, args ...any) {
-	if !r.audited() {
-		return
+	if r.audited() {
+		r.recordChange(resource, code, fmt.Sprintf(format, args...))
 	}
+}
+
+func (r *Request) recordChange(resource acl.Resource, code int16, detail string) {
 	var failure error
 	if known := kerr.TypedErrorForCode(code); known != nil {
 		failure = errors.New(known.Message) // The library's description of a code may not fit the request.
 	}
-	r.broker.Audit.Changed(r.actor(), resource.String(), fmt.Sprintf(format, args...), failure)
+	r.broker.Audit.Changed(r.actor(), resource.String(), detail, failure)
 }
 
 // auditAutoCreation records the topics that the broker has created for a request.
@@ -176,11 +179,17 @@ func auditCreatePartitions(r *Request, req *kmsg.CreatePartitionsRequest, resp *
 // changedConfig records one change of a configuration. Each setting has its own event, so that a long value cannot
 // push another setting beyond the length limit of an event.
 func (r *Request) changedConfig(of describedResource, code int16, change string) {
+	if r.audited() {
+		r.recordConfigChange(of, code, change)
+	}
+}
+
+func (r *Request) recordConfigChange(of describedResource, code int16, change string) {
 	resource := configResource(of.kind, of.name)
 	if resource.Type == acl.TypeCluster {
 		change = fmt.Sprintf("%s %.100q: %s", of.kind, of.name, change)
 	}
-	r.changed(resource, code, "%s", change)
+	r.recordChange(resource, code, change)
 }
 
 func auditAlterConfigs(r *Request, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse) {

@@ -14,8 +14,8 @@ var settingKeys = map[kmsg.ConfigResourceType]func(string) (*config.Key, bool){
 // changedSetting audits the change of a setting, and records an accepted one that has no effect. Kafka's responses have no
 // field for a warning.
 func (r *Request) changedSetting(of describedResource, code int16, op kmsg.IncrementalAlterConfigOp, name string, value *string) {
-	if r.audited() {
-		r.changedConfig(of, code, op.String()+" "+auditedSetting(of.kind, name, value))
+	if r.audited() || name == config.ProtectionKey { // Even a broker without security records who lifted a protection.
+		r.recordConfigChange(of, code, op.String()+" "+auditedSetting(of.kind, name, value))
 	}
 	sets := op == kmsg.IncrementalAlterConfigOpSet || op == kmsg.IncrementalAlterConfigOpAppend
 	if find := settingKeys[of.kind]; find != nil && sets && code == 0 && value != nil {
