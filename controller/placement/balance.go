@@ -10,7 +10,7 @@ import (
 type exchange struct {
 	from, to *node
 	p, q     *part
-	gain     float64 // with a share of that of the rate
+	price    price
 }
 
 func (x *exchange) bytes() int64 {
@@ -20,15 +20,13 @@ func (x *exchange) bytes() int64 {
 	return x.p.Bytes
 }
 
-// better orders exchanges: by gain, then by what they copy, so that of equal ones the first stays.
-func (x *exchange) better(o *exchange) bool {
-	if o.p == nil {
-		return true
+// load is what goes from the one broker to the other.
+func (x *exchange) load() load {
+	v := x.p.load(x.p.Replicas[0] == x.from.ID)
+	if x.q != nil {
+		v = v.minus(x.q.load(x.q.Replicas[0] == x.to.ID))
 	}
-	if d := x.gain - o.gain; d > least || d < -least {
-		return d > 0
-	}
-	return x.bytes() < o.bytes()
+	return v
 }
 
 // spot is one measure of one broker that is out of tolerance.
@@ -37,11 +35,16 @@ type spot struct {
 	m Measure
 }
 
-// balance evens out replicas and bytes, then leaders, until nothing is out of tolerance, nothing
+// balance evens out replicas and bytes, then the leaders of each topic and all leaders, until nothing is out of tolerance, nothing
 // helps, or the limits are reached.
 func (w *work) balance() {
 	var held []Held
 	for _, ms := range [...][]Measure{{Replicas, Bytes}, {Leaders}} {
+		if ms[0] == Leaders {
+			w.spreadTopics()
+		}
+		// The partitions that have moved may offer a cheaper way in the next plan.
+		patient := ms[0] == Leaders && len(w.plan.Moves) > 0
 		stuck := make(map[spot]Held)
 		for !w.limited {
 			s, ok := w.worst(ms, stuck)
@@ -52,7 +55,7 @@ func (w *work) balance() {
 				Why: WhyNoMove, Broker: s.n.ID, Measure: s.m, Value: s.n.load[s.m], Mean: w.mean[s.m],
 			}
 			before := len(w.plan.Moves)
-			if s.m == Leaders && w.reorder(s) || w.even(s, &h.Refused) {
+			if (s.m == Leaders && w.reorder(s, patient)) || (!patient && w.even(s, &h.Refused)) {
 				if len(w.plan.Moves) > before {
 					clear(stuck) // what did not help before may help now
 				}
@@ -94,16 +97,25 @@ func (w *work) worst(ms []Measure, stuck map[spot]Held) (worst spot, ok bool) {
 func (w *work) even(s spot, refused *Refused) bool {
 	var best exchange
 	type finder func(from, to *node, r rule, best *exchange, refused *Refused)
+	under := s.n.load[s.m] < w.mean[s.m]
+	others := w.partners(s, under)
 	for _, strict := range []bool{true, false} {
 		*refused = Refused{}
 		for _, find := range []finder{w.lone, w.pair} {
-			for _, other := range w.nodes {
+			looked := 0
+			for _, other := range others {
 				from, to := s.n, other
-				if s.n.load[s.m] < w.mean[s.m] {
+				if under {
 					from, to = other, s.n
 				}
-				if other != s.n && other.takes {
-					find(from, to, rule{s.m, strict}, &best, refused)
+				if w.hopeless(from, to, s.m, refused) {
+					continue
+				}
+
+				find(from, to, rule{s.m, strict}, &best, refused)
+				looked += len(from.on)
+				if best.p != nil && looked >= enoughReplicas {
+					break
 				}
 			}
 			if best.p != nil {
@@ -113,6 +125,50 @@ func (w *work) even(s spot, refused *Refused) bool {
 		}
 	}
 	return false
+}
+
+// These keep a plan for a large cluster short.
+const (
+	// enoughReplicas ends the search for a better move.
+	enoughReplicas = 10_000
+	// manyMoves from one broker are worth a check whether any is possible.
+	manyMoves = 500
+)
+
+// partners lists the other brokers that take replicas, the farthest on the opposite side of the mean first.
+func (w *work) partners(s spot, under bool) []*node {
+	others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == s.n || !n.takes })
+	slices.SortStableFunc(others, func(a, b *node) int {
+		if under {
+			a, b = b, a
+		}
+		return cmp.Compare(a.load[s.m], b.load[s.m])
+	})
+	return others
+}
+
+// hopeless reports whether no replica of a broker can go to another for a measure, as between racks of unequal size.
+func (w *work) hopeless(from, to *node, m Measure, refused *Refused) bool {
+	if len(from.on)*len(w.nodes) < manyMoves {
+		return false
+	}
+	if to.load[m] >= w.hi[m] || from.load[m] <= w.lo[m] {
+		refused.Worsens += len(from.on)
+		return true
+	}
+
+	if from.exits == nil {
+		from.exits = make(map[string]bool)
+	}
+	open, known := from.exits[to.rackOf]
+	if !known {
+		open = slices.ContainsFunc(from.on, func(p *part) bool { return w.racksAllow(p, from, to) })
+		from.exits[to.rackOf] = open
+	}
+	if !open {
+		refused.Racks += len(from.on)
+	}
+	return !open
 }
 
 // carry puts an exchange into the plan; where the limits have no room it only says so.
@@ -184,25 +240,33 @@ func (w *work) pair(from, to *node, r rule, best *exchange, refused *Refused) {
 
 // weigh keeps an exchange if it is the best so far, and counts it if it cannot be.
 func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
-	v := x.p.load(x.p.Replicas[0] == x.from.ID)
-	if x.q != nil {
-		v = v.minus(x.q.load(x.q.Replicas[0] == x.to.ID))
-	}
-	x.gain = w.gain(x.from, x.to, v)
-	lowers := w.gainOf(r.Measure, x.from, x.to, v) > least && (x.gain > least || !r.strict)
+	v := x.load()
+	lowers := w.gainOf(r.Measure, x.from, x.to, v) > least && (!r.strict || w.gain(x.from, x.to, v) > least)
 	last := Leaders
 	if !r.strict {
 		last = r.Measure
 	}
-	x.gain += rateWeight * w.gainOf(Rate, x.from, x.to, v)
+	if best.p != nil && !lowers {
+		return
+	}
+	if lowers {
+		x.price = w.copyPrice(&x, v, r.Measure)
+	}
+
+	if (best.p == nil || x.price.compare(&best.price) < 0) && w.permits(&x, v, lowers, last, refused) {
+		*best = x
+	}
+}
+
+// permits reports whether an exchange is useful and harms no measure up to the last one. Otherwise it counts the reason.
+func (w *work) permits(x *exchange, v load, useful bool, last Measure, refused *Refused) bool {
 	floor := w.disks.floor(balanceAbove)
 	switch {
-	case best.p != nil && !x.better(best):
 	case !x.p.still() || x.q != nil && !x.q.still():
 		refused.Busy++
 	case !x.to.holds(x.p, floor) || x.q != nil && !x.from.holds(x.q, floor):
 		refused.Space++
-	case !lowers:
+	case !useful:
 		refused.TooBig++
 	case w.worsens(x.from, x.to, v, last):
 		refused.Worsens++
@@ -210,9 +274,12 @@ func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
 		refused.Racks++
 	case w.leavesListedRack(x.p, x.from, x.to) || (x.q != nil && w.leavesListedRack(x.q, x.to, x.from)):
 		refused.LeaderRack++
+	case w.strainsDisk(x.p, x.from, x.to) || (x.q != nil && w.strainsDisk(x.q, x.to, x.from)):
+		refused.Saturated++
 	default:
-		*best = x
+		return true
 	}
+	return false
 }
 
 // racksAllow reports whether the replica that goes shares its new rack with no more than its old one.
@@ -231,82 +298,25 @@ func (w *work) racksAllow(p *part, from, to *node) bool {
 	return after <= before
 }
 
-// reorder shifts one preferred leader from where there are too many to where there are too few, over
-// as many brokers as lie between: on each edge of the way a partition that the one leads gets the
-// other, which has a replica of it, as its leader. Nothing is copied.
-func (w *work) reorder(s spot) bool {
-	way := w.way(s, false)
-	if way == nil {
-		way = w.way(s, true)
+// reorder shifts one preferred leader from where there are too many to where there are too few, over as many brokers
+// as lie between. Nothing is copied. It makes a topic uneven only as a last resort, and never if it is patient.
+func (w *work) reorder(s spot, patient bool) bool {
+	over := s.n.load[Leaders] > w.mean[Leaders]
+	find := search{w: w, origin: s.n, away: over}
+	find.ends = func(at *stop) bool { return at.bound == nil && w.helps(s.n, at.n, over) }
+	find.prefer = func(a, b *stop) int { return cmp.Or(find.compareRoom(a, b), a.price.compare(&b.price)) }
+
+	ways := []freedom{direct, detours, anyTopic}
+	if patient {
+		ways = ways[:2]
 	}
-	if way == nil {
+	end := find.run(&stop{n: s.n}, ways...)
+	if end == nil {
 		return false
 	}
-	if !w.fitsReorders(len(way)) {
-		return true
-	}
-	value := s.n.load[Leaders]
-	for _, e := range way {
-		w.put(e.p, ledBy(e.p.Replicas, e.to.ID), Move{
-			Cause: CauseUneven, Broker: s.n.ID, Measure: Leaders, Value: value, Mean: w.mean[Leaders],
-		})
-	}
+
+	find.carry(end, Move{Cause: CauseUneven, Broker: s.n.ID, Measure: Leaders, Value: s.n.load[Leaders], Mean: w.mean[Leaders]})
 	return true
-}
-
-// edge is a partition that one broker leads and another could.
-type edge struct {
-	from, to *node
-	p        *part
-}
-
-// way finds the shortest way that makes leaders more even at s, to the broker with the most to give
-// or the most room; nil when there is none.
-func (w *work) way(s spot, withCoordinators bool) []edge {
-	over := s.n.load[Leaders] > w.mean[Leaders]
-	edges := w.edges(over, withCoordinators)
-	came := map[*node]edge{s.n: {}}
-	var end *node
-	for queue := []*node{s.n}; len(queue) > 0 && end == nil; {
-		var next []*node
-		for _, n := range queue {
-			for _, e := range edges[n] {
-				far := e.to
-				if !over {
-					far = e.from
-				}
-				if _, seen := came[far]; seen {
-					continue
-				}
-				came[far] = e
-				next = append(next, far)
-				if w.helps(s.n, far, over) && (end == nil || beyondOf(far, end, over)) {
-					end = far
-				}
-			}
-		}
-		queue = next
-	}
-	if end == nil {
-		return nil
-	}
-	var way []edge
-	for n := end; n != s.n; {
-		e := came[n]
-		way = append(way, e)
-		if n = e.from; !over {
-			n = e.to
-		}
-	}
-	return way
-}
-
-// beyondOf reports whether a is the better end than b.
-func beyondOf(a, b *node, over bool) bool {
-	if over {
-		return a.load[Leaders] < b.load[Leaders]
-	}
-	return a.load[Leaders] > b.load[Leaders]
 }
 
 // helps reports whether a leader more at the one end and less at the other is more even.
@@ -322,34 +332,4 @@ func (w *work) helps(n, far *node, over bool) bool {
 // takesLeaders reports whether a broker may get more leaders for balance, which shedLeaders will not take away again.
 func (w *work) takesLeaders(n *node) bool {
 	return n.takes && w.disks.pressure(n.Disk) == 0 && (n.surplus <= 0 || w.disks.uniform)
-}
-
-// edges lists, by the broker that leads or, for the way back, by the one that could, one partition
-// for each pair of brokers.
-func (w *work) edges(forward, withCoordinators bool) map[*node][]edge {
-	type pair struct{ from, to *node }
-	seen := make(map[pair]bool)
-	all := make(map[*node][]edge)
-	for p := range coordinatorsLast(w.parts) {
-		if p.coordinates() && !withCoordinators {
-			break
-		}
-		from := w.byID[p.Replicas[0]]
-		if !p.still() || from == nil || p.pinned() {
-			continue
-		}
-		for _, id := range p.Replicas[1:] {
-			to := w.byID[id]
-			if to == nil || !from.takes || seen[pair{from, to}] || !w.takesLeaders(to) {
-				continue
-			}
-			seen[pair{from, to}] = true
-			key := from
-			if !forward {
-				key = to
-			}
-			all[key] = append(all[key], edge{from, to, p})
-		}
-	}
-	return all
 }

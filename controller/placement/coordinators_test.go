@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -13,15 +14,22 @@ func TestCoordinatorsMoveLast(t *testing.T) {
 			c := Cluster{Brokers: brokersIn("a", "a", "a"), Partitions: parts(5, slices.Repeat([]ids{{1, 2, 3}}, 9)...)}
 			for i := range c.Partitions {
 				c.Partitions[i].LeaderRacks = racks
+				c.Partitions[i].Topic = fmt.Sprint("t", i)
 				if i < coordinators {
 					c.Partitions[i].Topic = internal[i%len(internal)]
 				}
 			}
 
-			plan := Next(c, DefaultLimits())
-			moved := slices.DeleteFunc(slices.Clone(plan.Moves), func(m Move) bool { return m.Topic == "t" })
-			if len(plan.Moves) != 6 || len(moved) != max(coordinators-3, 0) {
-				t.Errorf("%d coordinators, racks %v:\n%s", coordinators, racks, tell(plan))
+			fixedPoint(t, &c, DefaultLimits())
+			var all, moved int64
+			for i, p := range c.Partitions {
+				all += p.Version - 1
+				if i < coordinators {
+					moved += p.Version - 1
+				}
+			}
+			if all != 6 || int(moved) != max(coordinators-3, 0) {
+				t.Errorf("%d coordinators, racks %v: %d of %d moves are theirs", coordinators, racks, moved, all)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -94,6 +95,16 @@ func (all disks) floor(wanted float64) float64 {
 func (n *node) holds(p *part, floor float64) bool {
 	room := n.Disk.room(p.Bytes)
 	return room > 0 && room >= floor
+}
+
+// saturationPatience is how long replicas stay on a saturated disk. A longer saturation is a lack of capacity, not a
+// bulk load, and only moving replicas away ends it.
+const saturationPatience = 30 * time.Minute
+
+// strainsDisk reports whether moving a replica would involve a saturated disk. The leader sends the copy.
+func (w *work) strainsDisk(p *part, from, to *node) bool {
+	spared := func(n *node) bool { return n != nil && n.Saturated > 0 && n.Saturated < saturationPatience }
+	return to.Saturated > 0 || spared(from) || spared(w.byID[p.Leader])
 }
 
 // accountMoves applies the reassignments under way to the disks. A broker that is being copied to sheds nothing for
@@ -194,7 +205,7 @@ func (w *work) shedLeaders(n *node) {
 			if w.rank(p, id) > w.rank(p, n.ID) { // L6; the leader itself makes way once its disk is full
 				continue
 			}
-			if o := w.byID[id]; o != nil && o.takes && o.Disk.Pressure() == 0 && (best == nil || o.load[Leaders] < best.load[Leaders]) {
+			if o := w.byID[id]; o != nil && o.takes && o.Disk.Pressure() == 0 && (best == nil || w.compareLeaders(p, o, best) < 0) {
 				best = o
 			}
 		}

@@ -17,7 +17,7 @@
 //	leaders, in sync      the leader table (replica/member)           Metadata
 //	bytes                 leaders tell it (balancer.MethodLoad)       DescribeLogDirs
 //	disks                 brokers report them (balancer.MethodDisk)   DescribeLogDirs
-//	rates                 leaders tell it                             not known: they break ties only
+//	rates, saturation     leaders tell it, and it keeps a history     asks the controller (balancer.Traffic)
 //	how long away         seen by this broker since it started        not known: nobody counts as lost
 //	limits                DefaultLimits, with its settings            DefaultLimits
 //
@@ -40,6 +40,14 @@
 //	    gets one, the best first. Such a partition does not
 //	    count in the measure Leaders. Its leaders are evened out last, between equally good brokers, by moves that
 //	    worsen no measure. So the racks and the balance never undo each other.
+//	L7  No broker leads more than one partition above or below its even share of a topic, as far as the replicas, racks,
+//	    disks and totals permit. After that, no broker writes, and then none serves, more than 1.2 times the mean of the
+//	    lasting rates. A move for one of these three leaves no broker further out of tolerance in a measure of L2, and
+//	    harms no earlier one of the three. So plans still end, and release 0.9, which knows only L2, finds nothing to undo.
+//	L8  A topic or the traffic causes a copy only if no change of leader helps, and an idle topic causes none. Nothing is
+//	    copied for balance to a saturated disk, nor from one until it has been saturated for saturationPatience.
+//	L9  Of the moves that serve a purpose, the one with the lowest price is made: it keeps its topic spread, and
+//	    interrupts the least traffic.
 //
 // This package starts no goroutine.
 package placement

@@ -34,6 +34,8 @@ func (m Move) Reason() string {
 		return "the replicas follow sluice.leader.racks"
 	case CauseLeaderShare:
 		return fmt.Sprintf("broker %d has more than its share of the leaders under sluice.leader.racks", m.Broker)
+	case CauseTopic:
+		return leadsOf(m.Broker, m.Spreads, m.Value, m.Mean)
 	}
 	return uneven(m.Broker, m.Measure, m.Value, m.Mean)
 }
@@ -47,7 +49,22 @@ func counted(n int, one, many string) string {
 
 // uneven compares a broker with the mean.
 func uneven(b kafkaproto.NodeID, m Measure, value, mean float64) string {
-	return fmt.Sprintf("broker %d has %s, the mean is %s", b, m.amount(value), m.amount(mean))
+	return fmt.Sprintf("broker %d %s %s, the mean is %s", b, m.verb(), m.amount(value), m.amount(mean))
+}
+
+// leadsOf compares a broker's leaders of a topic with its share.
+func leadsOf(b kafkaproto.NodeID, topic string, value, share float64) string {
+	return fmt.Sprintf("broker %d has %s of %s, the mean is %s", b, Leaders.amount(value), topic, Leaders.amount(share))
+}
+
+func (m Measure) verb() string {
+	switch m {
+	case Rate:
+		return "serves"
+	case Written:
+		return "writes"
+	}
+	return "has"
 }
 
 // amount spells an amount of the measure, with its unit.
@@ -55,7 +72,7 @@ func (m Measure) amount(x float64) string {
 	switch m {
 	case Bytes:
 		return size(x)
-	case Rate:
+	case Rate, Written:
 		return size(x) + "/s"
 	}
 	number := strings.TrimSuffix(fmt.Sprintf("%.1f", x), ".0")
@@ -107,10 +124,30 @@ func (h Held) String() string {
 	case WhyLeaderRackFull:
 		return fmt.Sprintf("%s a replica in a rack of sluice.leader.racks, but its brokers are low on disk space: "+
 			"add a broker or disk space there", counted(h.Partitions, "partition needs", "partitions need"))
+	case WhyTopic:
+		return h.unevenTopics()
+	case WhyNotLasting:
+		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but only a difference in the sustained rates causes a move"
+	case WhyHotPartition:
+		return fmt.Sprintf("%s, and no move helps: partition %s-%d alone exceeds the mean; spread its records over more partitions",
+			uneven(h.Broker, h.Measure, h.Value, h.Mean), h.Topic, h.Partition)
 	case WhyNoMove:
 		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but no reassignment helps: " + h.Refused.String()
 	}
 	return fmt.Sprintf("reason %d", h.Why)
+}
+
+func (h Held) unevenTopics() string {
+	text := leadsOf(h.Broker, h.Topic, h.Value, h.Mean) + ", but no change of leader helps, and "
+	if h.Refused == (Refused{}) {
+		text += "only a busy topic is worth a copy"
+	} else {
+		text += "no reassignment: " + h.Refused.String()
+	}
+	if h.Partitions > 0 {
+		text += fmt.Sprintf(" (%s uneven too)", counted(h.Partitions, "other topic is", "other topics are"))
+	}
+	return text
 }
 
 // String counts what was looked at.
@@ -126,6 +163,7 @@ func (r Refused) String() string {
 	add(r.Racks, "would put replicas in the same rack")
 	add(r.LeaderRack, "would leave the rack that sluice.leader.racks prefers")
 	add(r.Space, "would leave too little disk space")
+	add(r.Saturated, "would copy to or from a saturated disk")
 	add(r.Busy, "are already being reassigned or have no leader")
 	if len(parts) == 0 {
 		return "there are no candidates"

@@ -139,7 +139,7 @@ func (w *work) inRackOrder(p *part, replicas []kafkaproto.NodeID) []kafkaproto.N
 
 	leader := w.byID[sorted[0]] // it outranks another broker, so it is registered
 	for _, id := range sorted[1:] {
-		if n := w.byID[id]; w.rank(p, id) == w.rank(p, leader.ID) && w.takesLeaders(n) && n.pinned < leader.pinned {
+		if n := w.byID[id]; w.rank(p, id) == w.rank(p, leader.ID) && w.takesLeaders(n) && w.compareLeaders(p, n, leader) < 0 {
 			leader = n
 		}
 	}
@@ -201,10 +201,16 @@ func (w *work) shareOnce(step func(from, to *node) bool) bool {
 
 func (p *part) pinnedTo(n *node) bool { return p.pinned() && p.Replicas[0] == n.ID }
 
+// cheapestFirst lists the pinned partitions that a broker leads, by the price of handing them to another.
+func (w *work) cheapestFirst(from, to *node) []*part {
+	led := slices.DeleteFunc(slices.Clone(from.led), func(p *part) bool { return !p.pinned() || !p.still() })
+	return byPrice(led, func(p *part) price { return w.leaderPrice(p, from, to) })
+}
+
 // passLeader makes an equally good replica the preferred leader of one partition.
 func (w *work) passLeader(from, to *node) bool {
-	for p := range coordinatorsLast(from.on) {
-		if !p.pinnedTo(from) || !p.still() || !slices.Contains(p.Replicas, to.ID) || w.rank(p, to.ID) != w.rank(p, from.ID) {
+	for _, p := range w.cheapestFirst(from, to) {
+		if !slices.Contains(p.Replicas, to.ID) || w.rank(p, to.ID) != w.rank(p, from.ID) {
 			continue
 		}
 		if w.fitsReorders(1) {
@@ -224,12 +230,13 @@ func (w *work) moveLeader(from, to *node) bool {
 
 	floor := w.disks.floor(balanceAbove)
 	back := slices.DeleteFunc(slices.Clone(to.on), func(q *part) bool {
-		return q.pinnedTo(to) || !q.still() || slices.Contains(q.Replicas, from.ID) || !from.holds(q, floor)
+		return q.pinnedTo(to) || !q.still() || slices.Contains(q.Replicas, from.ID) || !from.holds(q, floor) ||
+			w.strainsDisk(q, to, from)
 	})
 	slices.SortStableFunc(back, func(a, b *part) int { return cmp.Compare(a.Bytes, b.Bytes) })
 
-	for p := range coordinatorsLast(from.on) {
-		if !p.pinnedTo(from) || !p.still() || slices.Contains(p.Replicas, to.ID) || !to.holds(p, floor) {
+	for _, p := range w.cheapestFirst(from, to) {
+		if slices.Contains(p.Replicas, to.ID) || !to.holds(p, floor) || w.strainsDisk(p, from, to) {
 			continue
 		}
 

@@ -24,6 +24,8 @@ type Broker struct {
 	Bytes    int64 // of all replicas
 
 	Disk Disk
+	// Saturated is how long the disk has been unable to keep up with its writes, or 0; for Next.
+	Saturated time.Duration
 }
 
 // tier orders brokers by how willingly they are given a replica: lower first. newPlacer adds 2 and 3 for filling disks.

@@ -27,6 +27,9 @@ type Partition struct {
 
 	Bytes   int64   // of one replica
 	In, Out float64 // bytes per second written, and read by consumers
+	// LastingIn and LastingOut are the highest rates that the partition has sustained for many minutes in the last day.
+	// A daily cycle does not change them, and a short job does not count.
+	LastingIn, LastingOut float64
 
 	Leader kafkaproto.NodeID   // -1: none
 	InSync []kafkaproto.NodeID // replicas that could lead without loss
@@ -45,6 +48,11 @@ type Limits struct {
 	Tolerance float64
 	// SmallBytes is a difference of stored bytes from the mean that is not worth a move.
 	SmallBytes int64
+	// SmallRate is a difference of bytes per second from the mean that is not worth a move. With 0, traffic causes none.
+	SmallRate float64
+	// Gradual limits the changes of the preferred leader that only spread a topic or the traffic. A thousandth of the
+	// partitions may change if that is more. With 0, neither topics nor traffic cause a move.
+	Gradual int
 	// LostAfter is how long a broker is fenced until its replicas are made anew elsewhere.
 	LostAfter time.Duration
 	// AwayUnknown means that a fenced broker may be lost, whatever its Away. The order of LeaderRacks is then left to the
@@ -56,26 +64,29 @@ type Limits struct {
 func DefaultLimits() Limits {
 	return Limits{
 		Moves: 20, Bytes: 10 << 30, Reorders: 200, Tolerance: 0.1, SmallBytes: 256 << 20,
-		LostAfter: 30 * time.Minute,
+		SmallRate: 5 << 20, Gradual: 10, LostAfter: 30 * time.Minute,
 	}
 }
 
 // Measure is what is to be even over the brokers.
 type Measure int
 
-// The measures. Rate is bytes per second in and out: it decides between moves that are equally good
-// otherwise, and causes none.
+// The measures. Rate is the bytes per second that a broker serves as a leader, to producers and consumers. Written is
+// the bytes per second that all its replicas store.
 const (
 	Replicas Measure = iota
 	Bytes
 	Leaders
 	Rate
+	Written
+	lastingRate
+	lastingWritten
 	measures
 )
 
 // String gives the measure's name as a person reads it.
 func (m Measure) String() string {
-	return [...]string{"replicas", "bytes", "leaders", "bytes per second"}[m]
+	return [...]string{"replicas", "bytes", "leaders", "bytes per second", "bytes written per second"}[m]
 }
 
 // Cause is why a replica moves.
@@ -92,6 +103,10 @@ const (
 	CauseLeaderRack
 	// CauseLeaderShare means that a broker leads more partitions with LeaderRacks than an equally good one.
 	CauseLeaderShare
+	// CauseTopic means that a broker leads too many or too few of one topic's partitions.
+	CauseTopic
+	// CauseTraffic means that a broker has had much more of Rate or Written than the mean for a long time.
+	CauseTraffic
 )
 
 // Move is one partition's new replicas.
@@ -106,6 +121,8 @@ type Move struct {
 	Broker      kafkaproto.NodeID
 	Measure     Measure
 	Value, Mean float64
+	// Spreads is the topic that a move with CauseTopic is for. It differs from Topic if the move keeps the totals even.
+	Spreads string
 }
 
 // Why is why something does not move.
@@ -122,6 +139,12 @@ const (
 	WhyNoSpace                   // no broker that could take a replica has the disk space
 	// WhyLeaderRackFull means that only disk space keeps partitions out of one of their LeaderRacks.
 	WhyLeaderRackFull
+	// WhyTopic means that a broker leads too many of a topic's partitions, and that no permitted move helps.
+	WhyTopic
+	// WhyNotLasting means that a broker has much more traffic than the mean, but not by the lasting rates.
+	WhyNotLasting
+	// WhyHotPartition means that a single partition has more traffic than a broker should.
+	WhyHotPartition
 )
 
 // Held says why something does not move.
@@ -133,10 +156,13 @@ type Held struct {
 	Measure     Measure
 	Value, Mean float64
 	Refused     Refused
-	// Partitions counts those that it is about.
+	// Partitions counts those that it is about; with WhyTopic, the other uneven topics.
 	Partitions int
 	// Left is how long a broker that is away is waited for.
 	Left time.Duration
+	// Topic is set with WhyTopic, and together with Partition with WhyHotPartition.
+	Topic     string
+	Partition int32
 }
 
 // Refused counts moves by why they were not made.
@@ -148,6 +174,8 @@ type Refused struct {
 	Space   int // the destination would have too little free space
 	// LeaderRack counts the moves that would take a partition out of the best of its LeaderRacks.
 	LeaderRack int
+	// Saturated counts the moves that would copy to or from a saturated disk.
+	Saturated int
 }
 
 // Evenness is how a measure is spread over the brokers that keep data.
@@ -165,13 +193,18 @@ type Plan struct {
 	Moves         []Move
 	Held          []Held
 	Before, After []Evenness // of Replicas, Bytes, Leaders; After: when the moves are done
+	Traffic       []Traffic  // by broker id
 }
 
 // Next plans the next moves: it repairs what is lost, empties what is drained, relieves nearly full disks,
-// spreads over racks, orders replicas by LeaderRacks, and then evens out. A partition moves at most once in a plan.
+// spreads over racks, orders replicas by LeaderRacks, and then evens out totals, topics and traffic. A partition moves at
+// most once in a plan.
 func Next(c Cluster, l Limits) Plan {
 	w := newWork(c, l)
 	w.plan.Before = w.evenness()
+	w.plan.Traffic = w.trafficNow()
+
+	var remarks []Held
 	if w.takers > 0 {
 		w.evacuate()
 		w.shed()
@@ -184,15 +217,38 @@ func Next(c Cluster, l Limits) Plan {
 			w.gather()
 			w.balance()
 			w.shareLeaders()
+			remarks = w.refine()
 		}
 	} else if len(w.parts) > 0 {
 		w.hold(Held{Why: WhyNoBroker, Broker: -1, Partitions: len(w.parts)})
 	}
+
 	w.plan.After = w.evenness()
+	w.trafficAfter()
 	if len(w.plan.Moves) == 0 && len(w.plan.Held) == 0 {
 		w.hold(Held{Why: WhyBalanced, Broker: -1})
 	}
+	w.plan.Held = append(w.plan.Held, remarks...)
 	return w.plan
+}
+
+// refine makes the moves for topics and traffic that have to wait until nothing else is left to do. If there are none,
+// it returns what stays uneven.
+func (w *work) refine() (remarks []Held) {
+	if w.limits.Gradual <= 0 {
+		return nil
+	}
+
+	for _, step := range []func() []Held{w.copyForTopics, w.evenWritten, w.evenServed} {
+		if len(w.plan.Moves) > 0 || w.limited {
+			return nil
+		}
+		remarks = append(remarks, step()...)
+	}
+	if len(w.plan.Moves) > 0 {
+		return nil
+	}
+	return remarks
 }
 
 func (w *work) hold(h Held) { w.plan.Held = append(w.plan.Held, h) }

@@ -73,7 +73,7 @@ func nodesTo(n int) (all ids) {
 }
 
 func testLimits() Limits {
-	return Limits{Moves: 12, Bytes: 5000, Reorders: 20, Tolerance: 0.1, LostAfter: time.Minute}
+	return Limits{Moves: 12, Bytes: 5000, Reorders: 20, Tolerance: 0.1, Gradual: 10, LostAfter: time.Minute}
 }
 
 // acceptsReplicas selects the brokers that the balancer evens out.
@@ -89,6 +89,8 @@ func beyond(c Cluster, l Limits) (sum [3]float64) {
 		hi, lo := mean*(1+l.Tolerance), mean*(1-l.Tolerance)
 		if m != int(Bytes) {
 			hi, lo = max(hi, math.Ceil(mean)), min(lo, math.Floor(mean))
+		} else {
+			hi, lo = max(hi, mean+float64(l.SmallBytes)), min(lo, mean-float64(l.SmallBytes))
 		}
 		for _, x := range v {
 			if over := max(x-hi, lo-x); over > 1e-9*mean {
@@ -213,7 +215,9 @@ func checkEven(t tb, c Cluster, plan Plan) {
 			}
 		}
 	}
-	if len(plan.Held) != 1 || plan.Held[0].Why != WhyBalanced {
+	// An idle topic that began on few brokers may stay there.
+	held := slices.DeleteFunc(slices.Clone(plan.Held), func(h Held) bool { return h.Why == WhyTopic && h.Refused == Refused{} })
+	if len(held) != 1 || held[0].Why != WhyBalanced {
 		t.Fatalf("held %+v", plan.Held)
 	}
 	for _, e := range append(plan.Before, plan.After...) {

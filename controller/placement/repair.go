@@ -102,9 +102,7 @@ func (w *work) without(p *part) (to []kafkaproto.NodeID, broker kafkaproto.NodeI
 		}
 	}
 	if w.leaving(p.Replicas[0]) != 0 {
-		if at := slices.IndexFunc(to, func(id kafkaproto.NodeID) bool {
-			return slices.Contains(p.Replicas, id) && w.leaving(id) == 0
-		}); at > 0 {
+		if at := w.successor(p, to); at > 0 {
 			to[0], to[at] = to[at], to[0]
 			if worst == 0 {
 				broker = p.Replicas[0]
@@ -114,8 +112,23 @@ func (w *work) without(p *part) (to []kafkaproto.NodeID, broker kafkaproto.NodeI
 	return to, broker
 }
 
+// successor returns the position of the replica that stays and leads the fewest partitions of its topic, or -1.
+func (w *work) successor(p *part, replicas []kafkaproto.NodeID) int {
+	best := -1
+	for at, id := range replicas {
+		if !slices.Contains(p.Replicas, id) || w.leaving(id) != 0 {
+			continue
+		}
+		if best < 0 || w.compareLeaders(p, w.byID[id], w.byID[replicas[best]]) < 0 {
+			best = at
+		}
+	}
+	return best
+}
+
 // replacement finds the broker for one place among replicas, of the eligible ones: first by racks, then one that is not
-// filling, then one that keeps the partition in the best of its LeaderRacks, then by load; nil when there is none.
+// filling, then one that keeps the partition in the best of its LeaderRacks, then by its replicas of the topic,
+// then by load; nil when there is none.
 func (w *work) replacement(p *part, replicas []kafkaproto.NodeID, at int, eligible func(*node) bool) (best *node) {
 	var pairs, pressure int
 	var reach []int
@@ -131,6 +144,9 @@ func (w *work) replacement(p *part, replicas []kafkaproto.NodeID, at int, eligib
 		after := w.disks.pressure(Disk{Total: n.Disk.Total, Free: n.Disk.Free - p.Bytes})
 		r := w.reach(p, next)
 		order := cmp.Or(cmp.Compare(s, pairs), cmp.Compare(after, pressure), slices.Compare(r, reach))
+		if best != nil && order == 0 {
+			order = cmp.Compare(p.topic.on(n).replicas, p.topic.on(best).replicas)
+		}
 		if best == nil || order < 0 || order == 0 && g > gain+least {
 			best, pairs, pressure, gain = n, s, after, g
 			reach = r

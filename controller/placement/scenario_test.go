@@ -164,7 +164,7 @@ func TestPlans(t *testing.T) {
 		},
 		{
 			"leaders", Cluster{brokersIn("", ""), parts(5, ids{1, 2}, ids{1, 2}, ids{1, 2}, ids{1, 2})}, limits(nil),
-			"t-0: [1 2] -> [2 1], copies nothing: broker 2 has 0 leaders, the mean is 2 leaders\n" +
+			"t-0: [1 2] -> [2 1], copies nothing: broker 1 has 4 leaders of t, the mean is 2 leaders\n" +
 				"t-1: [1 2] -> [2 1], copies nothing: broker 2 has 1 leader, the mean is 2 leaders",
 		},
 	} {

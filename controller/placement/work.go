@@ -11,15 +11,13 @@ import (
 // load is an amount of each measure.
 type load [measures]float64
 
-// rateWeight is what a more even rate counts, between moves that all help.
-const rateWeight = 0.1
-
 // least is a gain that is none: below it lie the errors of floating point.
 const least = 1e-9
 
 // node is a broker while a plan is made.
 type node struct {
 	Broker
+	index   int // in work.nodes
 	rackOf  string
 	lost    bool
 	takes   bool // new replicas
@@ -27,12 +25,17 @@ type node struct {
 	on      []*part // with a replica here
 	surplus int64   // bytes to shed
 	pinned  int     // partitions with LeaderRacks that it is the preferred leader of
+	// led and followed divide the replicas that it had before the plan, in the order of work.parts.
+	led, followed []*part
+	bySize        [][]*part       // both lists in the order of size, once a trade needs them
+	exits         map[string]bool // the racks to which any of its replicas may go, as far as they were checked
 }
 
 // part is a partition while a plan is made; Replicas is a copy.
 type part struct {
 	Partition
 	touched bool // in the plan already
+	topic   *topic
 }
 
 // still reports whether the partition can be moved in this plan.
@@ -40,12 +43,20 @@ func (p *part) still() bool { return !p.touched && !p.Moving && p.Leader >= 0 }
 
 // load is what one replica weighs.
 func (p *part) load(leads bool) load {
-	v := load{Replicas: 1, Bytes: float64(p.Bytes), Rate: p.In}
+	v := load{Replicas: 1, Bytes: float64(p.Bytes), Written: p.In, lastingWritten: p.LastingIn}
 	if leads {
-		v[Rate] += p.Out
+		v[Rate] = p.In + p.Out
+		v[lastingRate] = p.LastingIn + p.LastingOut
 	}
 	if leads && !p.pinned() { // L6
 		v[Leaders] = 1
+	}
+	return v
+}
+
+func (v load) plus(o load) load {
+	for m := range v {
+		v[m] += o[m]
 	}
 	return v
 }
@@ -63,6 +74,7 @@ type work struct {
 	nodes        []*node // by id
 	byID         map[kafkaproto.NodeID]*node
 	parts        []*part // by topic and number
+	topics       []*topic
 	takers       int
 	disks        disks
 	mean, hi, lo load
@@ -70,6 +82,7 @@ type work struct {
 	moves        int // under way
 	copying      int64
 	reorders     int
+	gradual      int  // reorders that count against Limits.Gradual
 	limited      bool // WhyLimit was told
 }
 
@@ -85,13 +98,19 @@ func newWork(c Cluster, l Limits) *work {
 		w.byID[b.ID] = n
 	}
 	slices.SortFunc(w.nodes, func(a, b *node) int { return cmp.Compare(a.ID, b.ID) })
-	for _, p := range c.Partitions {
+	for at, n := range w.nodes {
+		n.index = at
+	}
+	w.parts = make([]*part, 0, len(c.Partitions))
+	parts := make([]part, len(c.Partitions))
+	for at, p := range c.Partitions {
 		p.Replicas = slices.Clone(p.Replicas)
 		p.LeaderRacks = effectiveRacks(p.LeaderRacks, c.Brokers)
 		// A move to a broker that will not take it is planned anew, and one to a broker that is away holds
 		// nobody up.
 		p.Moving = p.Moving && !slices.ContainsFunc(p.Adding, func(id kafkaproto.NodeID) bool { return w.leaving(id) != 0 })
-		w.parts = append(w.parts, &part{Partition: p})
+		parts[at].Partition = p
+		w.parts = append(w.parts, &parts[at])
 		if p.Moving && !slices.ContainsFunc(p.Adding, func(id kafkaproto.NodeID) bool { return w.byID[id].Fenced }) {
 			w.moves++
 			w.copying += int64(len(p.Adding)) * p.Bytes
@@ -112,6 +131,7 @@ func newWork(c Cluster, l Limits) *work {
 			}
 		}
 	}
+	w.groupTopics()
 	w.accountMoves()
 	w.bounds()
 	return w
@@ -129,6 +149,7 @@ func (w *work) settle() {
 		}
 	}
 	w.bounds()
+	w.shareTopics()
 }
 
 func (n *node) add(p *part, v load) {
@@ -151,6 +172,10 @@ func (w *work) bounds() {
 			slack = max(slack, float64(w.limits.SmallBytes))
 		}
 		w.hi[m], w.lo[m] = w.mean[m]+slack, w.mean[m]-slack
+		if m >= Rate {
+			w.hi[m] = w.mean[m] + max(w.mean[m]*trafficTolerance, w.limits.SmallRate)
+			w.lo[m] = 0
+		}
 		if m == Replicas || m == Leaders {
 			w.hi[m] = max(w.hi[m], math.Ceil(w.mean[m]))
 			w.lo[m] = min(w.lo[m], math.Floor(w.mean[m]))
@@ -263,7 +288,9 @@ func (w *work) put(p *part, to []kafkaproto.NodeID, m Move) {
 		}
 	}
 	w.countPinned(p, -1)
+	w.countInTopic(p, -1)
 	p.Replicas, p.touched = to, true
+	w.countInTopic(p, 1)
 	w.countPinned(p, 1)
 	w.plan.Moves = append(w.plan.Moves, m)
 	if m.Copy > 0 || !sameSet(m.From, m.To) {
