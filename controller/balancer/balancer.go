@@ -51,6 +51,8 @@ type Options struct {
 	// Disk, if set, measures this broker's disk. SetDisks, if set, receives all disks on the active controller.
 	Disk     func() (placement.Disk, error)
 	SetDisks func(map[kafkaproto.NodeID]placement.Disk)
+	// Saturated, if set, reports whether this broker's disk has been unable to keep up since the last call.
+	Saturated func() bool
 
 	Config *config.Resolver
 	Clock  clock.Clock
@@ -122,6 +124,7 @@ func (b *Balancer) step() {
 	out := b.mu.core.step(b.o.Clock.Now(), sight{
 		image: b.o.Controller.Image(), active: lead.Leading && lead.Ready, up: b.o.Peers.Up, leader: b.leader,
 		session: cfg.SessionTimeout, lostAfter: cfg.Balancer.LostAfter, balance: cfg.Balancer.Enabled,
+		traffic: cfg.Balancer.Traffic, window: cfg.Balancer.TrafficWindow,
 		env: meta.Env{Static: b.o.Config.Static(), Node: b.o.Self},
 	})
 	stored := b.mu.core.stored
@@ -178,6 +181,7 @@ func (b *Balancer) tell(ctx context.Context, t *teller) {
 	if to < 0 || !t.due(now, to) {
 		return
 	}
+	t.saturated = b.o.Saturated != nil && b.o.Saturated()
 	for _, body := range t.report(now, to, b.o.Led) {
 		answer, err := b.ask(ctx, to, MethodLoad, b.HandleCall, body)
 		if err != nil || len(answer) != 1 || answer[0] != answerKnown {
@@ -199,12 +203,15 @@ func (b *Balancer) ask(
 	return b.o.Peers.Call(ctx, to, method, body)
 }
 
-// HandleCall takes a broker's report (MethodLoad).
+// HandleCall takes a broker's report, or responds to its request for the traffic (MethodLoad).
 func (b *Balancer) HandleCall(_ context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
 	if l := b.o.Controller.Leadership(); !l.Leading || !l.Ready || from < 0 {
 		return nil, kafkaproto.Faultf(kerr.NotController, "this broker is not the active controller")
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if len(body) > 0 && body[0] == trafficVersion {
+		return b.mu.core.loads.rates.page(body, b.o.Config.Broker().Balancer.Traffic)
+	}
 	return b.mu.core.loads.take(from, body)
 }

@@ -40,6 +40,8 @@ type sight struct {
 	session   time.Duration // without a sign of life a broker is fenced
 	lostAfter time.Duration // that a fenced broker's replicas are made anew
 	balance   bool          // replicas may be moved
+	traffic   bool          // also for their traffic
+	window    time.Duration // for which a rate must be sustained
 	env       meta.Env
 }
 
@@ -64,6 +66,7 @@ func (c *core) step(now time.Time, s sight) []decision {
 		c.image = nil
 		return nil
 	}
+	c.loads.sample(now, s)
 	if out := c.fence(now, s); len(out) > 0 {
 		return out
 	}

@@ -28,6 +28,11 @@ type world struct {
 	copied  map[kafkaproto.PartitionID]int64 // of a move that is under way
 	told    []string
 	enabled bool
+
+	tick    time.Duration // between two steps
+	traffic bool
+	reading map[kafkaproto.PartitionID]int64 // bytes per second
+	served  map[kafkaproto.PartitionID]int64 // bytes so far
 }
 
 // broker is one that may be the active controller.
@@ -50,6 +55,10 @@ func newWorld(t testing.TB, brokers int) *world {
 		brokers: map[kafkaproto.NodeID]*broker{}, bytes: map[kafkaproto.PartitionID]int64{},
 		leaders: map[kafkaproto.PartitionID]kafkaproto.NodeID{}, copied: map[kafkaproto.PartitionID]int64{}}
 	w.start = w.now
+	w.tick = lookEvery
+	w.traffic = true
+	w.reading = map[kafkaproto.PartitionID]int64{}
+	w.served = map[kafkaproto.PartitionID]int64{}
 	w.do(meta.InitCluster{ClusterID: "4L6g3nShT-eMCtK--X86sw"})
 	for range brokers {
 		w.join()
@@ -116,8 +125,11 @@ func (w *world) leader(id kafkaproto.PartitionID) kafkaproto.NodeID {
 // run lets seconds pass.
 func (w *world) run(seconds int) {
 	w.t.Helper()
-	for range seconds {
-		w.now = w.now.Add(lookEvery)
+	for range time.Duration(seconds) * time.Second / w.tick {
+		w.now = w.now.Add(w.tick)
+		for id, rate := range w.reading {
+			w.served[id] += rate * int64(w.tick.Seconds())
+		}
 		w.lead()
 		w.tellLoads()
 		w.decide()
@@ -187,7 +199,7 @@ func (w *world) tellLoads() {
 		}
 		for _, body := range b.teller.report(w.now, w.active, func(yield func(kafkaproto.PartitionID, Usage) bool) {
 			for p, leader := range w.leaders {
-				if leader == id && !yield(p, Usage{Bytes: w.bytes[p]}) {
+				if leader == id && !yield(p, Usage{Bytes: w.bytes[p], Read: w.served[p]}) {
 					return
 				}
 			}
@@ -207,7 +219,8 @@ func (w *world) decide() {
 			continue
 		}
 		out := b.core.step(w.now, sight{image: w.image, active: id == w.active, up: w.up, leader: w.leader,
-			session: 9 * time.Second, lostAfter: 10 * time.Minute, balance: w.enabled, env: w.env})
+			session: 9 * time.Second, lostAfter: 10 * time.Minute, balance: w.enabled, env: w.env,
+			traffic: w.traffic, window: 30 * time.Minute})
 		for _, d := range out {
 			for _, text := range d.texts {
 				w.told = append(w.told, fmt.Sprintf("%s %s", w.now.Sub(w.start), text))

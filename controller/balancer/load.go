@@ -3,6 +3,8 @@ package balancer
 import (
 	"encoding/binary"
 	"maps"
+	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -17,6 +19,8 @@ import (
 //	answer   u8: 1 it is known, 0 tell all
 //
 // What was told stays until it is told anew: after all, in one or more parts, come changes.
+//
+// While its disk is saturated, a broker adds saturatedMark to each report. No topic has that id, so release 0.9 ignores it.
 const (
 	loadVersion = 1
 	loadHead    = 2
@@ -28,6 +32,8 @@ const (
 
 	answerAll, answerKnown = 0, 1
 )
+
+var saturatedMark = kafkaproto.PartitionID{Partition: math.MaxInt32}
 
 // maxLoads is how many partitions a request holds: it stays below transport.MaxCall.
 const maxLoads = 10_000
@@ -42,7 +48,8 @@ type Load struct {
 type loads struct {
 	of map[kafkaproto.PartitionID]Load
 	// told are the brokers that have told all since this one became the active controller.
-	told map[kafkaproto.NodeID]bool
+	told  map[kafkaproto.NodeID]bool
+	rates rates
 }
 
 // complete tells whether the load of all that are there is known.
@@ -58,6 +65,23 @@ func (l *loads) complete(nodes []*meta.Node) bool {
 // forget lets go of deleted topics.
 func (l *loads) forget(img *meta.Image) {
 	maps.DeleteFunc(l.of, func(id kafkaproto.PartitionID, _ Load) bool { return img.TopicByID(id.Topic) == nil })
+	maps.DeleteFunc(l.rates.of, func(id kafkaproto.PartitionID, _ *history) bool { return img.TopicByID(id.Topic) == nil })
+}
+
+// sample lets the rates follow the reports.
+func (l *loads) sample(now time.Time, s sight) {
+	if l.rates.sample(now, s.window, l.of) && len(l.rates.of) > 0 {
+		l.forget(s.image)
+	}
+}
+
+func (l *loads) set(from kafkaproto.NodeID, id kafkaproto.PartitionID, v Load) {
+	if id == saturatedMark {
+		l.rates.saturate(from)
+		return
+	}
+	l.of[id] = v
+	l.rates.watch(id, v)
 }
 
 // take takes a request and gives the answer.
@@ -72,7 +96,7 @@ func (l *loads) take(from kafkaproto.NodeID, b []byte) ([]byte, error) {
 	if l.of == nil {
 		l.of, l.told = make(map[kafkaproto.PartitionID]Load), make(map[kafkaproto.NodeID]bool)
 	}
-	if _, err := readLoads(b, func(id kafkaproto.PartitionID, v Load) { l.of[id] = v }); err != nil {
+	if _, err := readLoads(b, func(id kafkaproto.PartitionID, v Load) { l.set(from, id, v) }); err != nil {
 		return nil, err
 	}
 	if part == partLast {

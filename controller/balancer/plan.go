@@ -96,6 +96,9 @@ func (p *planner) plan(now time.Time, s sight, l *loads) []decision {
 	}
 	limits := placement.DefaultLimits()
 	limits.LostAfter = s.lostAfter
+	if !s.traffic {
+		limits.SmallRate = 0
+	}
 	out := grow(s, limits.Moves-moving)
 	if len(out) == 0 {
 		plan := placement.Next(c, limits)
@@ -134,12 +137,13 @@ func (p *planner) cluster(now time.Time, s sight, l *loads) placement.Cluster {
 		}
 		part.LeaderRacks = racks
 		v := l.of[part.ID]
-		part.Bytes, part.In, part.Out = v.Bytes, float64(v.In), float64(v.Out)
+		part.Bytes = v.Bytes
 		for _, n := range part.Replicas {
 			p.stored[n] += v.Bytes
 		}
 	}
 	p.space.describe(&c)
+	l.rates.describe(&c)
 	if len(l.of) > 2*len(c.Partitions) {
 		l.forget(s.image)
 	}
@@ -171,7 +175,7 @@ func (p *planner) move(plan placement.Plan) []decision {
 	for _, h := range plan.Held {
 		r := reason{h.Why, h.Broker, h.Measure}
 		held = append(held, r)
-		if h.Why != placement.WhyLimit && !slices.Contains(p.held, r) {
+		if h.Why != placement.WhyLimit && h.Why != placement.WhyNotLasting && !slices.Contains(p.held, r) {
 			texts = append(texts, h.String())
 		}
 	}

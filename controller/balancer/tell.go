@@ -1,7 +1,6 @@
 package balancer
 
 import (
-	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -28,6 +27,8 @@ type teller struct {
 	seen  map[kafkaproto.PartitionID]seen
 	turn  int           // number of the last report
 	pause time.Duration // added to tellEvery
+	// saturated is the state of the disk, for the next report.
+	saturated bool
 }
 
 // seen is what the last report found of a partition. It is changed in place: there are thousands that nobody uses.
@@ -58,7 +59,10 @@ func (t *teller) report(now time.Time, to kafkaproto.NodeID, led iter.Seq2[kafka
 	}
 	var list []news
 	t.turn++
-	n := 0
+	n, large := 0, t.saturated
+	if t.saturated {
+		list = append(list, news{id: saturatedMark})
+	}
 	for id, u := range led {
 		n++
 		v := Load{Bytes: u.Bytes}
@@ -67,7 +71,9 @@ func (t *teller) report(now time.Time, to kafkaproto.NodeID, led iter.Seq2[kafka
 			rate := func(now, before int64) int64 { return max(0, int64(float64(now-before)/seconds)) }
 			v.In, v.Out = rate(u.Written, was.used.Written), rate(u.Read, was.used.Read)
 		}
-		if !ok || all || v.differs(was.told) {
+		changed := !ok || all || v.differs(was.told)
+		large = large || changed
+		if changed || v.drifts(was.told) {
 			list = append(list, news{id, v})
 			was.told = v
 		}
@@ -76,12 +82,10 @@ func (t *teller) report(now time.Time, to kafkaproto.NodeID, led iter.Seq2[kafka
 	if len(t.seen) > n {
 		maps.DeleteFunc(t.seen, func(_ kafkaproto.PartitionID, s seen) bool { return s.turn != t.turn })
 	}
-	if t.at, t.pause = now, 0; len(list) == 0 && n >= 1000 {
+	if t.at, t.pause = now, 0; !large && n >= 1000 {
 		t.pause = min(time.Duration(n)*idlePausePerPartition, idleEvery)
 	}
-	slices.SortFunc(list, func(a, b news) int {
-		return cmp.Or(slices.Compare(a.id.Topic[:], b.id.Topic[:]), cmp.Compare(a.id.Partition, b.id.Partition))
-	})
+	slices.SortFunc(list, func(a, b news) int { return compareIDs(a.id, b.id) })
 	for len(list) > 0 || len(out) == 0 {
 		n := min(len(list), maxLoads)
 		w := newLoadWriter()
@@ -105,4 +109,11 @@ func (t *teller) report(now time.Time, to kafkaproto.NodeID, led iter.Seq2[kafka
 func (v Load) differs(was Load) bool {
 	far := func(a, b, least int64) bool { return max(a-b, b-a) > max(b/100, least) }
 	return far(v.Bytes, was.Bytes, 64<<10) || far(v.In, was.In, 64<<10) || far(v.Out, was.Out, 64<<10)
+}
+
+// drifts reports whether a small rate has begun, ended or changed by a quarter. Many small rates add up, and any traffic
+// makes a partition a worse choice for a move.
+func (v Load) drifts(was Load) bool {
+	far := func(a, b int64) bool { return max(a-b, b-a) > b/4 }
+	return far(v.In, was.In) || far(v.Out, was.Out)
 }

@@ -79,6 +79,9 @@ type Broker struct {
 type Balancer struct {
 	Enabled   bool          // *
 	LostAfter time.Duration // *
+
+	Traffic       bool
+	TrafficWindow time.Duration
 }
 
 // Cleaner is the log.cleaner.* settings.
@@ -170,6 +173,7 @@ func newBroker(l *Layers) *Broker {
 		SessionTimeout:         r.millis("broker.session.timeout.ms"),
 		Balancer: Balancer{
 			Enabled: r.flag("sluice.balancer.enable"), LostAfter: r.millis("sluice.balancer.lost.after.ms"),
+			Traffic: r.flag("sluice.balancer.traffic.enable"), TrafficWindow: r.millis("sluice.balancer.traffic.window.ms"),
 		},
 
 		WALDir:            r.str("sluice.wal.dir"),

@@ -181,7 +181,7 @@ var netKeys = []Key{
 	{
 		Name: "sluice.balancer.enable", Type: Bool, Default: "true", Ours: true, Update: Anywhere,
 		Doc: "Whether the controller reassigns partitions automatically: to new brokers, off drained and lost " +
-			"brokers, and to balance replicas, bytes and leaders. Set it cluster-wide.",
+			"brokers, and to balance replicas, bytes, leaders and traffic. Set it cluster-wide.",
 	},
 	{
 		Name: LeaderRacksKey, Type: List, Default: "", Valid: rackList(), Ours: true, Update: Anywhere, FeatureLevel: 10,
@@ -192,6 +192,16 @@ var netKeys = []Key{
 		Valid: atLeast(0),
 		Doc: "How long a broker may stay fenced before its replicas are re-replicated on other brokers. Set it " +
 			"cluster-wide.",
+	},
+	{
+		Name: "sluice.balancer.traffic.enable", Type: Bool, Default: "true", Ours: true,
+		Doc: "Whether the balancer also evens out the bytes per second that brokers serve and write. Set it alike on all " +
+			"brokers and controllers.",
+	},
+	{
+		Name: "sluice.balancer.traffic.window.ms", Type: Long, Default: "1800000", Ours: true, Valid: atLeast(30000),
+		Doc: "How long a partition must sustain a rate before that can cause a move. Raise it above the duration of your " +
+			"batch jobs, alike on all brokers and controllers.",
 	},
 	{
 		Name: DrainKey, Type: Bool, Default: "false", Ours: true, Update: PerBroker,

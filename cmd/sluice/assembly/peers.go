@@ -109,12 +109,14 @@ func (c *peers) newMember() error {
 func (c *peers) startBalancer() {
 	b := c.b
 	var disk func() (placement.Disk, error)
+	var saturated func() bool
 	if b.o.Simulation == nil { // A simulated disk has no capacity.
 		disk = c.disk
+		saturated = (&diskSaturation{store: b.Store}).sample
 	}
 	c.balancer = balancer.Start(balancer.Options{
 		Jobs: c.b.Store.Jobs(),
-		Disk: disk, SetDisks: b.Controller.SetDisks,
+		Disk: disk, SetDisks: b.Controller.SetDisks, Saturated: saturated,
 		Self: c.self(), Controller: b.Controller, Peers: controllerPeers{c.Transport, c}, Led: c.ledUsage,
 		Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger, Manual: b.o.Simulation != nil,
 	})
