@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
+	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -88,6 +89,8 @@ type Broker struct {
 	Latency func() samples.Latency
 	// RoundTrips returns the measured round trips to other nodes. It may be nil.
 	RoundTrips func() []samples.RoundTrip
+	// Traffic returns the rates that the active controller balances by. It is nil on a single-node broker.
+	Traffic func(context.Context) (balancer.Traffic, error)
 	// Unapplied returns one line for each declared resource that the broker has failed to apply. It may be nil.
 	Unapplied func() string
 

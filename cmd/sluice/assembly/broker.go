@@ -174,6 +174,7 @@ func (b *Broker) Start() error {
 	if b.peers != nil {
 		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.Peers.OpenStream
 		b.API.Leads = b.peers.member.Leads
+		b.API.Traffic = b.peers.balancer.Traffic
 	}
 	b.startFeatures(host.BeforePartitions)
 	schemas := host.Find[*registry.Part](&b.parts)

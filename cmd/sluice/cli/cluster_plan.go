@@ -18,6 +18,20 @@ type planPage struct {
 	// Held says why nothing else moves.
 	Held  []string    `json:"held"`
 	Loads []spreadRow `json:"loads"`
+	// Traffic is absent if the cluster does not report it.
+	Traffic []trafficRow `json:"traffic,omitempty"`
+}
+
+// trafficRow is a broker's traffic, now and when all moves are done.
+type trafficRow struct {
+	Broker int32       `json:"broker"`
+	Now    brokerRates `json:"now"`
+	Then   brokerRates `json:"then"`
+}
+
+type brokerRates struct {
+	Served  int64 `json:"served_bytes_per_second"`  // as a leader, to producers and consumers
+	Written int64 `json:"written_bytes_per_second"` // by all its replicas
 }
 
 // leaderRow is a partition whose preferred leader is to lead again.
@@ -45,8 +59,8 @@ type spread struct {
 }
 
 // plan asks the balancer what it would do: the same that Sluice's controller runs by itself.
-func (v *clusterView) plan(sizes reassign.Sizes) planPage {
-	p := pageOf(reassign.Next(v.View, sizes, nil), sizes)
+func (v *clusterView) plan(sizes reassign.Sizes, rates reassign.Rates) planPage {
+	p := pageOf(reassign.Next(v.View, sizes, rates, nil), sizes)
 	p.Leaders = slices.DeleteFunc(v.toPreferred(), func(l leaderRow) bool {
 		return slices.ContainsFunc(p.Moves, func(m moveRow) bool { return l.id() == tp{m.Topic, m.Partition} })
 	})
@@ -63,6 +77,14 @@ func pageOf(next reassign.Plan, sizes reassign.Sizes) planPage {
 		p.Loads = append(p.Loads, spreadRow{
 			now.Measure.String(), spread{now.Least, now.Mean, now.Most, now.Within},
 			spread{then.Least, then.Mean, then.Most, then.Within},
+		})
+	}
+
+	for _, t := range next.Traffic {
+		p.Traffic = append(p.Traffic, trafficRow{
+			Broker: int32(t.Broker),
+			Now:    brokerRates{Served: int64(t.Served), Written: int64(t.Written)},
+			Then:   brokerRates{Served: int64(t.ServedAfter), Written: int64(t.WrittenAfter)},
 		})
 	}
 	return p
@@ -128,6 +150,25 @@ func planText(w io.Writer, _ bool, pages []planPage) {
 		fmt.Fprintln(w)
 		writeTable(w, []string{"PER BROKER", "NOW", "THEN"}, rows, false)
 	}
+	trafficText(w, p.Traffic)
+}
+
+// trafficText prints nothing for an idle cluster.
+func trafficText(w io.Writer, all []trafficRow) {
+	if !slices.ContainsFunc(all, func(t trafficRow) bool { return t.Now != brokerRates{} }) {
+		return
+	}
+
+	rate := func(n int64) string { return bytesText(n) + "/s" }
+	var rows [][]string
+	for _, t := range all {
+		rows = append(rows, []string{
+			strconv.Itoa(int(t.Broker)), rate(t.Now.Served), rate(t.Then.Served), rate(t.Now.Written), rate(t.Then.Written),
+		})
+	}
+
+	fmt.Fprintln(w)
+	writeTable(w, []string{"BROKER", "SERVES NOW", "THEN", "WRITES NOW", "THEN"}, rows, false)
 }
 
 // amount gives the least and the most that a broker has.

@@ -18,10 +18,10 @@ func (e *env) clusterRebalanceCommand() *cobra.Command {
 	var o moveFlags
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Balance replicas, disk usage and leaders across brokers",
-		Long: `Sluice rebalances automatically unless sluice.balancer.enable is false. Use this command to see the plan and its
-reasons, or to rebalance an Apache Kafka cluster. Each run starts up to 20 partition reassignments; --wait repeats
-until no reassignment improves the balance. Topics stay available.`,
+		Short: "Balance replicas, disk usage, leaders and traffic across brokers",
+		Long: `Sluice rebalances automatically unless sluice.balancer.enable is false. Use this command to see the plan, its
+reasons and each broker's traffic, or to rebalance an Apache Kafka cluster. Each run starts up to 20 partition
+reassignments; --wait repeats until no reassignment improves the balance. Topics stay available.`,
 		Example: `  sluice cluster rebalance --dry-run
   sluice cluster rebalance --wait
   sluice cluster rebalance --dry-run -o json | jq '.moves[].why'`,
@@ -43,7 +43,7 @@ func (e *env) rebalance(ctx context.Context, c *client, o *moveFlags) error {
 		if err != nil {
 			return err
 		}
-		p := v.plan(c.sizes(ctx))
+		p := v.plan(c.sizes(ctx), reassign.ReadRates(ctx, v.View))
 		if o.dryRun {
 			if o.form == "" {
 				o.form = formTable

@@ -86,7 +86,7 @@ var Routes = map[string]Route{
 	"/topics/{topic}/settings/edit": takesForm, "/groups/delete": takesForm, "/groups/settings/edit": takesForm, "/transactions/end": takesForm,
 	"/brokers/settings/edit": takesForm, "/security/password": takesForm, "/security/delete-user": takesForm,
 	"/security/acls/create": takesForm, "/security/acls/delete": takesForm, "/security/quotas/edit": takesForm,
-	"/security/take-over": takesForm, "/brokers/reassignments": {}, "/brokers/drain": takesForm, "/mirrors/create": takesForm,
+	"/security/take-over": takesForm, "/brokers/reassignments": {}, "/brokers/balance": {}, "/brokers/drain": takesForm, "/mirrors/create": takesForm,
 	"/mirrors/promote": takesForm, "/topics/{topic}/reassign": takesForm, "/topics/{topic}/cancel-reassignment": takesForm,
 	"/topics/{topic}/replicas": takesLargeForm, "/schemas/register": takesLargeForm,
 	"/mirrors/pause": takesForm, "/mirrors/resume": takesForm, "/mirrors/delete": takesForm, "/queues/create": takesForm, "/object-storage": {},

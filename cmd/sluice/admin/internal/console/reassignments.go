@@ -17,7 +17,7 @@ import (
 const reassignmentsURL = "/brokers/reassignments"
 
 func brokerTabs(r *request) []link {
-	return r.tabs(to("Brokers", "/brokers"), to("Reassignments", reassignmentsURL))
+	return r.tabs(to("Brokers", "/brokers"), to("Reassignments", reassignmentsURL), to("Balance", balanceURL))
 }
 
 func reassignmentList(r *request) (*page, error) {

@@ -52,6 +52,7 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/brokers":                   brokerList,
 		"/brokers/settings":          brokerSettings.list,
 		"/brokers/reassignments":     reassignmentList,
+		"/brokers/balance":           balancePage,
 		"/clients":                   clientList,
 		"/security":                  userList,
 		"/security/blocked":          blockedUserList,

@@ -42,7 +42,7 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 	onDrained := func(replicas []int32) bool {
 		return slices.ContainsFunc(replicas, func(id int32) bool { return slices.Contains(brokers, id) })
 	}
-	d := Drain{Plan: Next(v, sizes, brokers), Left: v.Where(func(p *cluster.Partition) bool { return onDrained(p.Replicas) })}
+	d := Drain{Plan: Next(v, sizes, Rates{}, brokers), Left: v.Where(func(p *cluster.Partition) bool { return onDrained(p.Replicas) })}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(brokers))) {
 		d.Remaining += max(v.Assigned[id].Replicas, v.ReplicaCount(id))
 		d.Hidden += v.Assigned[id].Hidden
@@ -73,6 +73,7 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 func wholeDrain(v *cluster.View, sizes Sizes, brokers []int32) Plan {
 	c, l := placementOf(v, sizes, brokers), placement.DefaultLimits()
 	l.Moves, l.Reorders, l.Bytes, l.Tolerance = math.MaxInt, math.MaxInt, math.MaxInt64, math.MaxInt32
+	l.Gradual = 0
 	for i := range c.Partitions {
 		c.Partitions[i].Moving = false
 	}

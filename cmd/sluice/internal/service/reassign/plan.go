@@ -60,14 +60,26 @@ type Plan struct {
 	// Held gives the reasons why nothing else moves.
 	Held          []string
 	Before, After []placement.Evenness
+	// Traffic is empty if the rates are unknown.
+	Traffic []placement.Traffic
 }
 
 // Next returns what the balancer would do if the given brokers were drained too. A view does not show how long a broker
 // has been down, so none counts as lost.
-func Next(v *cluster.View, sizes Sizes, draining []int32) Plan {
+func Next(v *cluster.View, sizes Sizes, rates Rates, draining []int32) Plan {
 	limits := placement.DefaultLimits()
 	limits.AwayUnknown = v.Balances // Only a running balancer could disagree about the order.
-	plan := planOf(placement.Next(placementOf(v, sizes, draining), limits), sizes)
+	c := placementOf(v, sizes, draining)
+	rates.describe(&c, &limits)
+
+	next := placement.Next(c, limits)
+	plan := planOf(next, sizes)
+	if rates.known {
+		plan.Traffic = next.Traffic
+	}
+	if rates.Problem != "" {
+		plan.Held = append(plan.Held, "the plan ignores traffic: "+rates.Problem)
+	}
 
 	degraded := make(map[cluster.Name]bool)
 	for _, p := range v.Where(func(p *cluster.Partition) bool { return len(p.LeaderRacks) > 0 }) {
