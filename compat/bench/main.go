@@ -68,7 +68,7 @@ type settings struct {
 	pairs, samples           int
 	warm, spell              time.Duration
 	kafka, apart, manual     bool
-	zones                    bool
+	zones, expansion         bool
 	distances                distances
 	age                      ageSettings
 	deployed                 deployedSettings
@@ -98,6 +98,7 @@ func parse(args []string) (settings, error) {
 	f.Duration("within", 0, "ignored, because -manual has no optional parts")
 	f.Var(&s.distances, "distances", "run the cases at a distance, with these round trips between brokers: milliseconds, with commas")
 	f.BoolVar(&s.zones, "zones", false, "compare direct replication with replication through the bucket, with a network namespace per zone")
+	f.BoolVar(&s.expansion, "expansion", false, "measure one busy topic before and after three brokers join three, on the volumes of -volume")
 	s.age.register(f)
 	s.deployed.register(f)
 	s.full.register(f)
@@ -105,7 +106,7 @@ func parse(args []string) (settings, error) {
 	s.steady.register(f)
 	s.volume.register(f)
 	err := f.Parse(args)
-	s.volume.on = s.volume.on || s.full.on
+	s.volume.on = s.volume.on || s.full.on || s.expansion
 	return s, err
 }
 
@@ -150,6 +151,9 @@ func compare(args []string) error {
 	t := newTable(s)
 	if len(s.distances) > 0 {
 		return s.runDistances(t, path, only)
+	}
+	if s.expansion {
+		return s.runExpansion(t, path)
 	}
 	if s.full.on {
 		return s.runFull(t, path, only)
