@@ -56,6 +56,10 @@ func TestCommonQuestions(t *testing.T) {
 		"how many brokers can die before I lose data":                       "start/concepts#how-many-brokers-can-fail",
 		"stop one noisy client from hogging the cluster":                    "security/quotas#quotas",
 
+		"one broker is much busier than the others": "operate/troubleshoot#one-broker-is-busier-than-the-others",
+		"how many partitions can a broker have":     "operate/sizing#how-many-partitions",
+		"how many partitions should my topic have":  "operate/sizing#how-many-partitions",
+
 		"can I run it on a Mac or on Graviton":     "start/install#tested-platforms",
 		"move the data directory to a bigger disk": "operate/deploy#move-the-data-directory-to-a-bigger-disk",
 		"can I use NFS": "operate/sizing#disks",
