@@ -64,7 +64,7 @@ func TestEveryTopicStaysSpread(t *testing.T) {
 	})
 }
 
-// reread has a consumer read the same megabyte of each of some partitions eight times a second, until the test ends.
+// reread has a consumer read the first record of each of some partitions ten times a second, until the test ends.
 func (s *rig) reread(topic string, partitions []int32) {
 	ctx, cancel := context.WithCancel(s.T.Context())
 	var readers sync.WaitGroup
@@ -75,7 +75,7 @@ func (s *rig) reread(topic string, partitions []int32) {
 
 	for _, p := range partitions {
 		start := map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().At(0)}}
-		c := s.Connect(kgo.ConsumePartitions(start), kgo.ManualFlushing(), kgo.FetchMaxWait(50*time.Millisecond), kgo.MetadataMinAge(time.Second))
+		c := s.Connect(kgo.ConsumePartitions(start), kgo.FetchMaxWait(50*time.Millisecond), kgo.MetadataMinAge(time.Second))
 		readers.Go(func() {
 			for ctx.Err() == nil {
 				c.PollFetches(ctx)
@@ -101,7 +101,7 @@ type trafficPlan struct {
 	}
 }
 
-// The controller makes the move that a dry run shows, and both then name the partitions that no move helps.
+// The controller makes the move that a dry run shows, and the dry run shows none before the rates have lasted.
 func TestTrafficMovesLeaders(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const dryRun = "cluster rebalance --dry-run"
@@ -116,12 +116,14 @@ func TestTrafficMovesLeaders(t *testing.T) {
 		led, err := s.leaders(c, "busy")
 		s.Must(err)
 		for i, p := range led[1] {
-			value := []byte(strings.Repeat(rand.Text(), 35_000-5000*i))
+			value := []byte(strings.Repeat(rand.Text(), 26_000-4000*i))
 			s.Must(c.ProduceSync(t.Context(), &kgo.Record{Topic: "busy", Partition: p, Value: value}).FirstErr())
 		}
 
 		s.reread("busy", led[1])
+		time.Sleep(20 * time.Second) // Polling all the while would cost more CPU than the traffic.
 		s.Await(`(?s)broker 1 serves .*only a difference in the sustained rates.*SERVES NOW`, dryRun)
+		time.Sleep(25 * time.Second)
 		s.Await(`broker 1 serves \S+ MiB/s, the mean is \S+ MiB/s\n`, dryRun)
 		plan := site.JSON[trafficPlan](s.Site, dryRun)
 		if first := plan.Traffic[0]; len(plan.Moves) == 0 || first.Then.Served > first.Now.Served*2/3 {

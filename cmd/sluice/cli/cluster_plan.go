@@ -153,9 +153,9 @@ func planText(w io.Writer, _ bool, pages []planPage) {
 	trafficText(w, p.Traffic)
 }
 
-// trafficText prints nothing for an idle cluster.
+// trafficText prints nothing for a cluster that is nearly idle.
 func trafficText(w io.Writer, all []trafficRow) {
-	if !slices.ContainsFunc(all, func(t trafficRow) bool { return t.Now != brokerRates{} }) {
+	if !slices.ContainsFunc(all, func(t trafficRow) bool { return t.Now.Served >= 1000 }) {
 		return
 	}
 

@@ -137,6 +137,8 @@ var changing = []struct {
 	// A client may need several attempts to join, and gives another reason for each.
 	{regexp.MustCompile(`(?m)^REBALANCE .*\n(\w+ ago .*\n)+(  to do: .*\n)*`), "REBALANCES\n"},
 	{regexp.MustCompile(`("rebalances": )\[[^\]]*\]`), "${1}REBALANCES"},
+	// Leaders report their rates every few seconds.
+	{regexp.MustCompile(`("traffic": )\[[^\]]*\]`), "${1}TRAFFIC"},
 }
 
 var emptyLine = regexp.MustCompile(`(?m)^\n`)
