@@ -146,11 +146,12 @@ func (s *volumeStage) highestRate(b *system) (loadResult, error) {
 	return generate(o.against(b, expansionBusy))
 }
 
-// join starts the added brokers and waits for the balancer. Meanwhile the topic is written at a third of the volumes' rate.
+// join starts the added brokers and waits for the balancer. Meanwhile the topic is written at a quarter of the
+// volumes' rate, because the balancer would wait half an hour for saturated disks.
 func (s *volumeStage) join(three, added *system) (err error) {
-	rate := fmt.Sprint(int(s.volume.device.MiBps * 1024 / 3))
+	rate := fmt.Sprint(int(s.volume.device.MiBps * 1024 / 4))
 	writer := exec.Command(s.binary, "-b", three.addresses(), "bench", "produce", expansionBusy,
-		"--rate", rate, "--keys", "--linger", "500ms", "--duration", "1h")
+		"--rate", rate, "--keys", "--linger", "1s", "--duration", "1h")
 	writer.SysProcAttr = process.EndWithParent()
 	if err := writer.Start(); err != nil {
 		return err
