@@ -57,8 +57,8 @@ func TestCommonQuestions(t *testing.T) {
 		"stop one noisy client from hogging the cluster":                    "security/quotas#quotas",
 
 		"one broker is much busier than the others": "operate/troubleshoot#one-broker-is-busier-than-the-others",
-		"how many partitions can a broker have":     "operate/sizing#how-many-partitions",
-		"how many partitions should my topic have":  "operate/sizing#how-many-partitions",
+		"how many partitions can a broker have":     "operate/sizing#how-many-partitions-per-topic-and-broker",
+		"how many partitions should my topic have":  "operate/sizing#how-many-partitions-per-topic-and-broker",
 
 		"can I run it on a Mac or on Graviton":     "start/install#tested-platforms",
 		"move the data directory to a bigger disk": "operate/deploy#move-the-data-directory-to-a-bigger-disk",
