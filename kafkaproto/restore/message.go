@@ -16,7 +16,7 @@ const TimeoutMillis = 300_000
 // Action selects what a request does.
 type Action string
 
-// The actions. Once a restore has started, all of them return its status.
+// The actions. Once a restore has started, the first four return its status.
 const (
 	// Plan reads the bucket, checks the client's permissions and changes nothing.
 	Plan Action = "plan"
@@ -26,14 +26,21 @@ const (
 	Describe Action = "describe"
 	// Cancel undoes a restore that has not finished. The response is empty once it is gone, and otherwise has a problem.
 	Cancel Action = "cancel"
+	// List describes every backup in the bucket.
+	List Action = "list"
+	// Find returns only the Backup of a Status: the last one that was taken at or before a time.
+	Find Action = "find"
 )
 
 // Request is RestoreCluster, version 0.
 type Request struct {
 	version0
 	Action Action `json:"action"`
-	// Backup is the sequence number of a backup, or 0 for the newest.
+	// Backup is the sequence number of a backup, or 0 for the newest. A number also brings back the records that were
+	// deleted after that backup, as far as their objects exist.
 	Backup int64 `json:"backup,omitempty"`
+	// TimeMs is the subject of Find.
+	TimeMs int64 `json:"time_ms,omitempty"`
 	// Exclude names the topics to leave out.
 	Exclude []string `json:"exclude,omitempty"`
 	// AcceptLoss lets the restore leave out records that were uploaded.
@@ -56,6 +63,8 @@ type Report struct {
 	Partitions []Partition `json:"partitions"`
 	// Leaderless counts the partitions of a finished restore that have no leader yet.
 	Leaderless int `json:"leaderless"`
+	// Backups is the result of List, oldest first.
+	Backups []Listed `json:"backups,omitempty"`
 }
 
 // version0 implements the methods that kmsg.Request and kmsg.Response share.

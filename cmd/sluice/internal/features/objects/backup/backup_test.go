@@ -151,13 +151,15 @@ func TestCatalog(t *testing.T) {
 		c = append(c, entry{written, time.Unix(hour*3600, 0)})
 		aged = append(aged, entry{name{hour * 3_600_000, series}, time.Unix(-hour*3600, 0)})
 	}
+	day := keepFor(15*time.Minute, 5*time.Minute)
 	for what, pair := range map[string][2][]int64{
-		"expired":                {sequences(aged.expired(seriesA, 2*3_600_000)), {3 * 3_600_000}},
-		"expired after a pause":  {sequences(aged[:5].expired(seriesA, 0)), {3_600_000}},
-		"expired by the store":   {sequences(c.expired(seriesA, 0)), nil},
-		"expired by a newcomer":  {sequences(aged.expired("new", 0)), nil},
-		"positions":              {sequences(c.forPositions(&file{name: name{6000, seriesA}, intervalMs: 2500})), {3000, 2000, 4000, 5000}},
-		"positions of the first": {sequences(c.forPositions(&file{name: name{2000, seriesA}, intervalMs: 500})), nil},
+		"expired":                   {sequences(aged.expired(seriesA, 2*3_600_000, day)), {3 * 3_600_000}},
+		"expired with a long delay": {sequences(aged.expired(seriesA, 0, keepFor(31*time.Hour, time.Minute))), {3_600_000}},
+		"expired after a pause":     {sequences(aged[:5].expired(seriesA, 0, day)), {3_600_000}},
+		"expired by the store":      {sequences(c.expired(seriesA, 0, day)), nil},
+		"expired by a newcomer":     {sequences(aged.expired("new", 0, day)), nil},
+		"positions":                 {sequences(c.forPositions(&file{name: name{6000, seriesA}, intervalMs: 2500})), {3000, 2000, 4000, 5000}},
+		"positions of the first":    {sequences(c.forPositions(&file{name: name{2000, seriesA}, intervalMs: 500})), nil},
 	} {
 		if !slices.Equal(pair[0], pair[1]) {
 			t.Errorf("%s: got %v, want %v", what, pair[0], pair[1])

@@ -18,10 +18,16 @@ import (
 
 const (
 	keyPrefix = "backups/"
-	// keepFor is the age at which a backup expires, by the difference of sequences. The newest keepCount never do.
-	keepFor   = 24 * time.Hour
+	// The newest keepCount backups never expire.
 	keepCount = 3
 )
+
+// keepFor returns the age at which a backup expires, by the difference of sequences. As long as the objects of deleted
+// records stay, a restore needs the backup before the deletion, and an older one for the positions.
+func keepFor(deleteDelay, interval time.Duration) time.Duration {
+	const day = 24 * time.Hour
+	return max(day, deleteDelay+3*interval)
+}
 
 // name identifies a backup.
 type name struct {
@@ -75,12 +81,12 @@ func (c catalog) of(series string) catalog {
 
 // expired returns the backups of a series that may be deleted (R1). It keeps those that a restore has inherited: only they
 // name the topics that this restore or an earlier one left out.
-func (c catalog) expired(series string, inherited int64) catalog {
+func (c catalog) expired(series string, inherited int64, keep time.Duration) catalog {
 	own := c.of(series)
 	if len(own) <= keepCount {
 		return nil
 	}
-	limit := own[len(own)-1].sequence - keepFor.Milliseconds()
+	limit := own[len(own)-1].sequence - keep.Milliseconds()
 	return own[:len(own)-keepCount].filter(func(e entry) bool { return e.sequence < limit && e.sequence > inherited })
 }
 

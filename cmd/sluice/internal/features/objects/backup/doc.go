@@ -4,9 +4,10 @@
 //	active controller   writes and expires backups      writer.go, catalog.go, file.go, settle.go, uploads.go
 //	                    takes the steps of a restore    restorer.go, stage.go, cancel.go
 //	                    plans a restore                 plan.go, scan.go, resolve.go, removal.go, positions.go
+//	                    undoes later deletions          earlier.go, join.go, patch.go
 //	group coordinator   reads and writes positions      groups.go
 //	every broker        seeds its replicas              seeder.go
-//	any broker          serves the request              request.go, access.go
+//	any broker          serves the request              request.go, access.go, list.go
 //
 // The metadata holds the state of a restore, so a new controller continues it and the client may disconnect.
 //
@@ -32,6 +33,8 @@
 //	    by ending tiering, or by dropping jobs that it has not settled.
 //	R13 No leader deletes an object that the old cluster wrote after those from which the partition was restored.
 //	R14 The order and the ages of backups come from their sequences, which no wall clock moves after a cluster's first backup.
+//	R15 A backup that the operator names gets back the records that were deleted since, from older manifests and their
+//	    objects. The plan lists the offsets that no object has. It reads nothing else, so an erased value stays erased.
 //
 // A broker runs one loop for the controller's work, and a few tasks while it seeds. The simulator writes backups, but
 // runs no restore.

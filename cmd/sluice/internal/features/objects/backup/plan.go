@@ -32,6 +32,8 @@ type source struct {
 	latest *source
 	// drill is true if the plan is for a cluster like this one, but empty.
 	drill bool
+	// chosen is true if the operator has named the backup.
+	chosen bool
 }
 
 // openSource reads a backup, and the first readable one of the candidates for its positions.
@@ -42,7 +44,7 @@ func (s *Service) openSource(ctx context.Context, n name, candidates func(*file)
 		src.old, err = src.image()
 	}
 	if unreadable(err) {
-		return nil, blockedf("%v; --backup selects an earlier one of the objects under %s", err, keyPrefix)
+		return nil, blockedf("%v; --backup selects another one from sluice remote backups", err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -78,6 +80,8 @@ type plan struct {
 type choices struct {
 	exclude           []string
 	acceptLoss, drill bool
+	// chosen is true if the operator has named the backup. The restore then undoes later deletions (R15).
+	chosen bool
 }
 
 // newPlan reads the bucket and changes nothing.
@@ -97,6 +101,7 @@ func (s *Service) newPlan(ctx context.Context, backups catalog, n name, c choice
 		return nil, err
 	}
 	src.drill = c.drill
+	src.chosen = c.chosen
 	found, err := s.listUnder(ctx, topicsPrefix)
 	if err == nil {
 		err = s.dateUnknown(ctx, found, src.old)
@@ -106,7 +111,11 @@ func (s *Service) newPlan(ctx context.Context, backups catalog, n name, c choice
 	}
 	topics := slices.DeleteFunc(slices.Collect(src.old.Topics()), func(t *meta.Topic) bool { return slices.Contains(exclude, t.Name) })
 	found.expect(src)
-	if err := s.readManifests(ctx, found, topics); err != nil {
+	var chosen *source
+	if c.chosen {
+		chosen = src
+	}
+	if err := s.readManifests(ctx, found, topics, chosen); err != nil {
 		return nil, err
 	}
 	p, err := makePlan(src, found, s.o.Controller.Image(), s.o.Config.Static(), exclude)
@@ -217,6 +226,9 @@ func makePlan(src *source, found contents, target *meta.Image, static *config.St
 		}
 	}
 	p.checkUploads(found, exclude)
+	if src.chosen {
+		p.noteDeleted(found)
+	}
 	p.noteUnknown(found)
 	var clamped []string
 	p.groups, clamped = restoredPositions(src, found, p.topics, p.views)

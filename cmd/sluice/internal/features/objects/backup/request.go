@@ -29,7 +29,7 @@ func IsAuthor(img *meta.Image, actor audit.Actor) bool {
 // reports that the broker has no object storage.
 func (s *Service) Handle(actor audit.Actor, req *restore.Request) (restore.Report, error) {
 	switch {
-	case !slices.Contains([]restore.Action{restore.Plan, restore.Start, restore.Describe, restore.Cancel}, req.Action):
+	case !slices.Contains([]restore.Action{restore.Plan, restore.Start, restore.Describe, restore.Cancel, restore.List, restore.Find}, req.Action):
 		return restore.Report{}, kafkaproto.Faultf(kerr.InvalidRequest, "unknown action %.40q", req.Action)
 	case s == nil:
 		return restore.Report{}, blockedf("this cluster has no object storage; start its brokers with the old cluster's %s", config.RemoteURLKey)
@@ -51,6 +51,8 @@ func (s *Service) handle(ctx context.Context, actor audit.Actor, req *restore.Re
 	switch {
 	case req.Action == restore.Cancel:
 		return s.cancelRestore(ctx, img, actor)
+	case req.Action == restore.List || req.Action == restore.Find:
+		return s.browse(ctx, img, actor, req)
 	case isDrill(img, req):
 		return s.begin(ctx, img, actor, req)
 	case r != nil && r.Cancelling:
@@ -93,7 +95,8 @@ func isDrill(img *meta.Image, req *restore.Request) bool {
 
 // begin makes a plan, and starts it if the request says so. Before the first topic is created it may replace another plan.
 func (s *Service) begin(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request) (report restore.Report, err error) {
-	c, own := choices{req.Exclude, req.AcceptLoss, isDrill(img, req)}, img.LastBackup().Series
+	c := choices{exclude: req.Exclude, acceptLoss: req.AcceptLoss, drill: isDrill(img, req), chosen: req.Backup != 0}
+	own := img.LastBackup().Series
 	checks := []error{authorizeCluster(s.o.Authorizer, actor), img.FeatureLevel().Require(feature.Level6, "A restore")}
 	if !c.drill {
 		checks = append(checks, img.CheckEmpty())

@@ -171,7 +171,7 @@ func (r *restorer) checkUnchanged(ctx context.Context, img *meta.Image) error {
 			empty = append(empty, img.Topic(restored.Name))
 		}
 	}
-	if err := r.s.readManifests(ctx, found, empty); err != nil {
+	if err := r.s.readManifests(ctx, found, empty, nil); err != nil {
 		return err
 	}
 	for restored := range img.RestoredTopics() {
@@ -193,7 +193,7 @@ func (r *restorer) makePlan(ctx context.Context, state meta.Restore, pinned bool
 	if own := backups.of(state.Series); !pinned && len(own) > 0 {
 		chosen = own[len(own)-1].name
 	}
-	return r.s.newPlan(ctx, backups, chosen, choices{exclude: state.Exclude, acceptLoss: state.AcceptLoss})
+	return r.s.newPlan(ctx, backups, chosen, choices{exclude: state.Exclude, acceptLoss: state.AcceptLoss, chosen: state.Pinned})
 }
 
 // loadSource returns the backups that the state names.

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -25,6 +27,7 @@ type stored struct {
 	newest    bucket.Name // of the manifests
 	manifests []bucket.Name
 	objects   map[bucket.Name]int64 // with their sizes
+	others    []bucket.Item         // the keys that are neither, such as the markers of late objects
 	// modifiedMs is the store's time of the newest data object.
 	modifiedMs int64
 
@@ -44,10 +47,22 @@ type stored struct {
 	missing        int // objects that the listing lacks
 	epochs         []bucket.Epoch
 	split, rebuilt bool
+	// used is that manifest, only while the partition is being resolved.
+	used *bucket.Manifest
 	// replacement is that manifest, if the restore has to write a new one from it.
 	replacement *bucket.Manifest
 	// loss says which uploaded records cannot be restored, if any.
 	loss string
+	// patches are the objects that the restore has to write for replacement. compacted is true if compaction has removed
+	// values since the chosen backup, whose own objects are gone.
+	patches   []patch
+	compacted bool
+}
+
+// currentManifests returns the manifests in order, without those that a restore has left out.
+func (s *stored) currentManifests(p bucket.Partition) []bucket.Name {
+	markers := tiering.ReadMarkers(p, s.others, math.MaxUint64)
+	return slices.DeleteFunc(slices.SortedFunc(slices.Values(s.manifests), bucket.Name.Compare), markers.IsLate)
 }
 
 // supersedes reports whether the bucket has another upload than the one from which a seed was made. For an empty seed the
@@ -88,7 +103,13 @@ func (c contents) add(item bucket.Item) {
 	topic, badTopic := kafkaproto.ParseTopicID(parts[1])
 	index, badIndex := strconv.ParseUint(parts[2], 10, 31)
 	p := bucket.Partition{Topic: topic, Index: int32(index)}
-	if !ok || badTopic != nil || badIndex != nil || key != p.DataKey(object) && key != p.ManifestKey(object) {
+	if badTopic != nil || badIndex != nil {
+		return
+	}
+	if !ok || key != p.DataKey(object) && key != p.ManifestKey(object) {
+		if s := c[topic][p.Index]; s != nil {
+			s.others = append(s.others, item)
+		}
 		return
 	}
 	if c[topic] == nil {
@@ -120,7 +141,19 @@ func (c contents) expect(src *source) {
 func (s *Service) listUnder(ctx context.Context, prefix string) (c contents, err error) {
 	err = s.retry(ctx, func() error {
 		c = make(contents)
-		return s.watched().List(ctx, prefix, func(item bucket.Item) error { c.add(item); return nil })
+		var others []bucket.Item // They count only for a partition that has an object or a manifest.
+		err := s.watched().List(ctx, prefix, func(item bucket.Item) error {
+			if strings.HasSuffix(item.Key, bucket.DataSuffix) || strings.HasSuffix(item.Key, bucket.ManifestSuffix) {
+				c.add(item)
+			} else {
+				others = append(others, item)
+			}
+			return nil
+		})
+		for _, item := range others {
+			c.add(item)
+		}
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list the topics in the bucket: %w", err)
@@ -128,8 +161,9 @@ func (s *Service) listUnder(ctx context.Context, prefix string) (c contents, err
 	return c, nil
 }
 
-// readManifests adds the manifest from which each partition of some topics continues.
-func (s *Service) readManifests(ctx context.Context, c contents, topics []*meta.Topic) error {
+// readManifests adds the manifest from which each partition of some topics continues. If chosen is not nil, the
+// partitions also get back the records of that backup.
+func (s *Service) readManifests(ctx context.Context, c contents, topics []*meta.Topic, chosen *source) error {
 	type task struct {
 		topic *meta.Topic
 		index int32
@@ -145,7 +179,13 @@ func (s *Service) readManifests(ctx context.Context, c contents, topics []*meta.
 		if strings.Contains(t.topic.Config["cleanup.policy"], "compact") {
 			state = bucket.Backup
 		}
-		if err := s.resolve(ctx, bucket.Partition{Topic: t.topic.ID, Index: t.index}, c[t.topic.ID][t.index], state); err != nil {
+		found := c[t.topic.ID][t.index]
+		err := s.resolve(ctx, bucket.Partition{Topic: t.topic.ID, Index: t.index}, found, state)
+		if err == nil && chosen != nil && found.used != nil {
+			err = s.addEarlier(ctx, found, found.used, chosen.holding(kafkaproto.PartitionID{Topic: t.topic.ID, Partition: t.index}))
+		}
+		found.used = nil
+		if err != nil {
 			return fmt.Errorf("partition %d of topic %s: %w", t.index, t.topic.Name, err)
 		}
 		return nil

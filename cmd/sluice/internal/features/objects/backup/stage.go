@@ -80,7 +80,10 @@ func (s *Service) stage(ctx context.Context, p *plan) error {
 func (s *Service) stageOne(ctx context.Context, found *stored, seed *meta.Seed) error {
 	last := bucket.Name{Term: seed.Term - 1, Counter: firstRewritten}
 	name := func() bucket.Name { last.Counter++; return last }
-	m, err := remote.AbortSplit(ctx, s.watched(), found.replacement, name)
+	m, err := writePatches(ctx, s.watched(), found.replacement, found.patches, name)
+	if err == nil {
+		m, err = remote.AbortSplit(ctx, s.watched(), m, name)
+	}
 	if err != nil {
 		return err
 	}
@@ -130,6 +133,13 @@ func lastUsed(m *bucket.Manifest, replaced bucket.Name) (last bucket.Name) {
 	return last
 }
 
+// covers reports whether a manifest ends where another one does. The objects of that one are then not late, although the
+// restore of an earlier backup may prefer older objects to them.
+func (s *Service) covers(ctx context.Context, m *bucket.Manifest, other bucket.Name) bool {
+	replaced, _, err := s.readManifest(ctx, m.Partition, other)
+	return err == nil && replaced.State != bucket.Off && replaced.End == m.End
+}
+
 // protect keeps the restored partition from deleting the old cluster's objects that arrive later (R13).
 func (s *Service) protect(ctx context.Context, p bucket.Partition, after bucket.Name, seedTerm uint64) error {
 	key := tiering.LateKey(p, after, bucket.Name{Term: seedTerm - salvage.TermGap/2}) // below the terms of any restore or recovery
@@ -170,7 +180,11 @@ func (s *Service) publish(ctx context.Context, img *meta.Image) error {
 			} else if err != nil {
 				return err
 			}
-			if err := s.protect(ctx, at.Partition, lastUsed(m, replaced), at.name.Term+1); err != nil {
+			after := lastUsed(m, replaced)
+			if img.Restore().Pinned && replaced.Compare(after) > 0 && s.covers(ctx, m, replaced) {
+				after = replaced
+			}
+			if err := s.protect(ctx, at.Partition, after, at.name.Term+1); err != nil {
 				return err
 			}
 			if _, err := remote.PutManifest(ctx, s.watched(), m); err != nil {

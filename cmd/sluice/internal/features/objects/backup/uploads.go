@@ -31,6 +31,14 @@ type upload struct {
 	settled kafkaproto.Offset
 }
 
+// first returns the first offset that a restore of the backup needs.
+func (u upload) first() kafkaproto.Offset {
+	if u.held {
+		return u.settled
+	}
+	return u.start
+}
+
 // uploads is what a restore of a backup must find (R12).
 type uploads map[kafkaproto.PartitionID]upload
 
@@ -156,10 +164,7 @@ func (src *source) stated() uploads {
 // lacking describes the uploaded offsets that a partition would be restored without, or returns "". A later manifest supersedes
 // the upload, because a rule may have deleted records since. It may neither end tiering nor drop jobs that are not settled.
 func (u upload) lacking(s *stored) string {
-	first := u.start
-	if u.held {
-		first = u.settled
-	}
+	first := u.first()
 	later, dropped := s.readable.Compare(u.manifest) > 0 && s.pointer.State != bucket.Off, min(s.logStart, u.end)
 	if later && u.held && first < dropped {
 		return fmt.Sprintf("offsets %d to %d were uploaded, but its manifest is from after the newest backup and omits them; "+

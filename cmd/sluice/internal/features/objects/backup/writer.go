@@ -224,7 +224,8 @@ func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
 	}
 	ctx, cancel := task.WithTimeout(ctx, w.s.o.Clock, storeTimeout)
 	defer cancel()
-	expired := own.expired(img.LastBackup().Series, inherited)
+	settings := w.s.o.Config.Broker().Remote
+	expired := own.expired(img.LastBackup().Series, inherited, keepFor(settings.DeleteDelay, settings.UploadInterval))
 	for _, e := range expired[:min(len(expired), maxExpired)] {
 		err := w.s.o.Gate.Pass(e.key(), why, func() error { return w.s.o.Bucket.Delete(ctx, e.key()) })
 		w.s.o.Jobs.Report(jobs.Job{Name: "backup_expiration", Item: e.key()}, err)
