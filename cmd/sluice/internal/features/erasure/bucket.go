@@ -74,6 +74,9 @@ func (p *page) searchPartitionObjects(ctx context.Context, partition int32) erro
 	}
 
 	compacted := p.compaction(partition, inBucket, 2, 2*p.env.Config.Broker().Remote.DeleteDelay)
+	if compacted.WithinMs >= 0 {
+		compacted.Note = "a backup can restore it until its object is deleted, which waits for sluice.remote.delete.delay.ms"
+	}
 	if p.settings.Tiering.CopyDisabled {
 		compacted = needsAction(partition, inBucket, "uploads are paused; set remote.log.copy.disable=false")
 		compacted.NeedsTombstone = true
