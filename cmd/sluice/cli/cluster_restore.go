@@ -20,7 +20,7 @@ import (
 const restorePoll = 200 * time.Millisecond
 
 func (e *env) clusterRestoreCommand() *cobra.Command {
-	var form string
+	var form, backup string
 	var req restore.Request
 	cmd := &cobra.Command{
 		Use:   "restore",
@@ -32,10 +32,14 @@ The cluster continues the restore if this command is interrupted; run it again t
 is 0 only when the restore has finished and every partition has a leader. It is not 0 if a step needs an operator, or
 has failed for --timeout. A restore that would leave out uploaded records needs --accept-loss.
 
+--backup also brings back the records that were deleted after that backup, as far as their objects exist.
+"sluice remote backups" lists the choices.
+
 On a cluster that is in use, --dry-run is a drill: it shows what a restore of that cluster would bring back now.`,
 		Example: `  sluice cluster restore --dry-run
   sluice cluster restore --yes
   sluice cluster restore --backup 1798276512000 --exclude-topic clicks
+  sluice cluster restore --backup 2026-12-27T09:15:00Z --dry-run
   sluice cluster restore --cancel`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -44,18 +48,25 @@ On a cluster that is in use, --dry-run is a drill: it shows what a restore of th
 	f := cmd.Flags()
 	yes := f.BoolP("yes", "y", false, "skip the confirmation prompt")
 	dryRun := f.Bool("dry-run", false, "show what would be restored, and change nothing")
-	f.Int64Var(&req.Backup, "backup", 0, "use the backup with this sequence number instead of the newest")
+	f.StringVar(&backup, "backup", "", "use the backup with this number, or the last one until this time, such as -10m")
 	f.StringArrayVar(&req.Exclude, "exclude-topic", nil, "leave out this topic and its views; its objects stay in the bucket")
 	f.BoolVar(&req.AcceptLoss, "accept-loss", false, "continue although objects are missing, or belong to topics that the backup lacks")
 	cancel := f.Bool("cancel", false, "undo a restore that has not finished, so that another one can start")
 	outputFlag(cmd, &form, formTable)
 	cmd.RunE = func(*cobra.Command, []string) error {
-		if *cancel && (*dryRun || req.AcceptLoss || req.Backup != 0 || len(req.Exclude) > 0) {
+		choice, err := e.parseBackup(backup)
+		if err != nil {
+			return err
+		}
+		if *cancel && (*dryRun || req.AcceptLoss || choice != (backupChoice{}) || len(req.Exclude) > 0) {
 			return usagef("--cancel cannot be combined with --dry-run, --accept-loss, --backup or --exclude-topic")
 		}
 		return e.adminFor(0, func(_ context.Context, c *client) error {
 			if *cancel {
 				return e.cancelRestore(c)
+			}
+			if req.Backup, err = e.backupSequence(c, choice); err != nil {
+				return err
 			}
 			report, err := e.restoreCluster(c, req, *yes, *dryRun)
 			if err != nil {

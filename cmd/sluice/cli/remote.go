@@ -29,7 +29,8 @@ func (e *env) remoteCommand() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: e.noun,
 	}
-	cmd.AddCommand(e.remoteCheckCommand(), e.remoteStatusCommand(), e.remoteVerifyCommand(), e.remotePruneCommand(), e.remoteClaimCommand())
+	cmd.AddCommand(e.remoteCheckCommand(), e.remoteStatusCommand(), e.remoteBackupsCommand(), e.remoteVerifyCommand(), e.remotePruneCommand(),
+		e.remoteClaimCommand())
 	return cmd
 }
 

@@ -13,12 +13,13 @@ import (
 
 // timeFlags are the flags that take a time, by command.
 var timeFlags = map[string][]string{
-	"sluice consume":      {"offset"},
-	"sluice get":          {"from", "to"},
-	"sluice group seek":   {"to"},
-	"sluice queue replay": {"since"},
-	"sluice topic trim":   {"to"},
-	"sluice view test":    {"offset"},
+	"sluice cluster restore": {"backup"},
+	"sluice consume":         {"offset"},
+	"sluice get":             {"from", "to"},
+	"sluice group seek":      {"to"},
+	"sluice queue replay":    {"since"},
+	"sluice topic trim":      {"to"},
+	"sluice view test":       {"offset"},
 }
 
 // explainZones makes each command in timeFlags say how it reads a time without a zone, in its help and when it runs.

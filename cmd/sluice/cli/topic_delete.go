@@ -27,14 +27,16 @@ func (e *env) topicDeleteCommand() *cobra.Command {
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			return e.admin(func(_ context.Context, c *client) error {
-				what, names, failed := forNames(e, args, func(ctx context.Context, some []string) ([]string, error) { return topicLosses(ctx, c, some) })
+				losses, names, failed := forNames(e, args, func(ctx context.Context, some []string) ([]topics.Loss, error) {
+					return topics.PlanDelete(ctx, c.service(), some)
+				})
 				if len(names) == 0 {
 					return failed
 				}
-				if ok, err := e.confirm("delete", what, yes, dryRun); !ok {
+				if ok, err := e.confirm("delete", topicLosses(losses), yes, dryRun); !ok {
 					return errors.Join(err, failed)
 				}
-				return errors.Join(failed, e.topicDelete(c, names))
+				return errors.Join(failed, e.topicDelete(c, names, losses))
 			})
 		},
 	}
@@ -44,7 +46,15 @@ func (e *env) topicDeleteCommand() *cobra.Command {
 }
 
 // topicDelete has its own bound: the question may have taken long.
-func (e *env) topicDelete(c *client, names []string) error {
+func (e *env) topicDelete(c *client, names []string, losses []topics.Loss) error {
+	var tiered []string
+	for _, l := range losses {
+		if l.Tiered() {
+			tiered = append(tiered, l.Name)
+		}
+	}
+	advise := e.undoAdvice(c, tiered)
+
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
 	outcomes := topics.DeleteAll(ctx, c.service(), names)
@@ -54,12 +64,12 @@ func (e *env) topicDelete(c *client, names []string) error {
 			e.say("deleted topic %s", name)
 		}
 	}
+	advise(slices.DeleteFunc(tiered, func(name string) bool { return outcomes[name] != nil }))
 	return errors.Join(errs...)
 }
 
 // topicLosses describes what is deleted with each topic: "orders: 12 partitions, 3 records, 1 active group (billing)".
-func topicLosses(ctx context.Context, c *client, names []string) ([]string, error) {
-	losses, err := topics.PlanDelete(ctx, c.service(), names)
+func topicLosses(losses []topics.Loss) []string {
 	var out []string
 	for _, l := range losses {
 		text := fmt.Sprintf("%s: %s, %s%s", l.Name, count(int64(l.Partitions), "partition"), l.Contents(), activeText(", ", l.ActiveGroups))
@@ -74,7 +84,7 @@ func topicLosses(ctx context.Context, c *client, names []string) ([]string, erro
 		}
 		out = append(out, text)
 	}
-	return out, err
+	return out
 }
 
 func activeText(prefix string, groups []string) string {

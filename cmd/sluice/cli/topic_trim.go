@@ -65,10 +65,13 @@ func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Posit
 	}
 
 	plan := slices.Concat(plans...)
-	var what []string
+	var what, tiered []string
 	for _, t := range plan {
 		if t.To > t.From {
 			what = append(what, fmt.Sprintf("%s/%d: %s before offset %d", t.Topic, t.Partition, count(t.To-t.From, "record"), t.To))
+		}
+		if t.To > t.From && t.Tiered && !slices.Contains(tiered, t.Topic) {
+			tiered = append(tiered, t.Topic)
 		}
 	}
 	switch {
@@ -81,10 +84,12 @@ func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Posit
 		if ok, err := e.confirm("delete from", what, o.yes, false); !ok {
 			return err
 		}
+		advise := e.undoAdvice(c, tiered)
 		if err := e.timed(func(ctx context.Context) error { return topics.ApplyTrim(ctx, c.service(), plan) }); err != nil {
 			return err
 		}
 		e.say("trimmed %s", count(int64(len(what)), "partition"))
+		advise(tiered)
 	}
 	return show(e, o.form, listing[topics.Trim]{
 		name: func(t topics.Trim) string { return fmt.Sprintf("%s/%d", t.Topic, t.Partition) },

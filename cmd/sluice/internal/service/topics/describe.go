@@ -34,6 +34,11 @@ type Detail struct {
 	protected bool
 }
 
+// Tiered reports whether the topic uploads its records. It is false if the client may not read the settings.
+func (d *Detail) Tiered() bool {
+	return slices.ContainsFunc(d.Config, func(s Setting) bool { return s.Name == config.RemoteEnableKey && s.Value == "true" })
+}
+
 // Setting is an effective setting of a topic.
 type Setting struct {
 	Name   string `json:"name"`

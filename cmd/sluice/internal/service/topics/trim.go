@@ -23,6 +23,8 @@ type Trim struct {
 	From      int64  `json:"from_offset"`
 	To        int64  `json:"to_offset"`
 	End       int64  `json:"end_offset"`
+	// Tiered is true if the topic uploads its records.
+	Tiered bool `json:"-"`
 }
 
 // PlanTrim resolves the new start of the given partitions, or of all. It rejects an exact offset after the end of a
@@ -50,7 +52,7 @@ func PlanTrim(ctx context.Context, c *service.Client, topic string, partitions [
 			return nil, service.Codef(service.Invalid, kerr.OffsetOutOfRange,
 				"offset %d is after the end of %s/%d (%d); use end to delete all records, or @ before a time", to.N, topic, p.Number, s.End)
 		}
-		plan = append(plan, Trim{topic, p.Number, s.Start, s.From, s.End})
+		plan = append(plan, Trim{Topic: topic, Partition: p.Number, From: s.Start, To: s.From, End: s.End, Tiered: details[0].Tiered()})
 	}
 	return plan, nil
 }

@@ -78,6 +78,7 @@ func (s *Service) Check() remotestorage.Broker {
 		b.PendingPurges++
 	}
 	if s.Enabled() {
+		b.DeleteDelayMs = settings.DeleteDelay.Milliseconds()
 		b.LeaseMs, b.Ownership = s.Ownership.FenceTime().Milliseconds(), string(s.Ownership.Status().State)
 	}
 	return b
