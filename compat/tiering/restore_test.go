@@ -2,11 +2,9 @@ package tiering
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -78,34 +76,16 @@ func (r *rig) backups() []string {
 func TestRestoreDrillOnBinary(t *testing.T) {
 	t.Parallel()
 	t.Run("S3", func(t *testing.T) { t.Parallel(); restoreDrill(t, seaweed.Start(t).Settings("drill")) })
+	t.Run("one topic", func(t *testing.T) { t.Parallel(); undoOneTopic(t, seaweed.Start(t)) })
 	t.Run("Azure", func(t *testing.T) { t.Parallel(); restoreDrill(t, azurite.Start(t).Settings("drill")) })
 }
 
 func restoreDrill(t *testing.T, store []string) {
-	page, err := os.ReadFile("../../docs/backup-and-migration/backup.md")
-	site.Must(t, err)
-	_, section, _ := strings.Cut(string(page), "## Restore drill")
-	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile("(?s)```(?:sh|text)\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 3 {
-		t.Fatalf("the drill has %d blocks, want 3", len(blocks))
-	}
-	run := func(script, address string) string {
-		ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", `sluice() { "$BINARY" "$@"; }`+"\n"+script)
-		var stderr strings.Builder
-		cmd.Env, cmd.Stderr, cmd.WaitDelay = append(os.Environ(), "BINARY="+cluster.Binary(t), address), &stderr, time.Second
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("%s%v\n%s%s", script, err, out, &stderr)
-		}
-		return string(out)
-	}
+	blocks := backupPageBlocks(t, "Restore drill", 3)
 	settings := slices.Concat(store, twoPhase)
 	old := startOn(t, 3, "", settings...)
 	old.Sluice("cluster wait --nodes 3")
-	run(blocks[0][1], "OLD="+old.Servers())
+	runScript(t, blocks[0], "OLD="+old.Servers())
 	old.Sluice("topic create state -p 1 -c remote.storage.enable=true -c cleanup.policy=compact")
 	old.Sluice("produce state -K :", "a:0", "b:1")
 	old.Sluice("topic create pair -p 1 -r 2 -c remote.storage.enable=true")
@@ -115,7 +95,7 @@ func restoreDrill(t *testing.T, store []string) {
 	next := startOn(t, 3, "", settings...)
 	next.awaitPlan(map[string]int64{"drill-0": 3, "state-0": 2, "pair-0": 5})
 	old.killAll()
-	if out := run(blocks[1][1], "NEW="+next.Servers()); !strings.HasSuffix(out, "\n"+blocks[2][1]) {
+	if out := runScript(t, blocks[1], "NEW="+next.Servers()); !strings.HasSuffix(out, "\n"+blocks[2]) {
 		t.Errorf("the drill printed:\n%s", out)
 	}
 	next.Healthy()

@@ -62,6 +62,7 @@ var (
 		"crash dead die down broken: fail lost", "later schedule: delay", "s3 offload archive: bucket tier", "behind backlog: lag",
 		"duplicate dedup: idempotence", "timestamp date yesterday: time", "search query: find lookup", "stuck hang: blocked hanging",
 		"prevent accidental: protect",
+		"undelete accidentally accident: mistake undo",
 	}
 	markup = regexp.MustCompile("\\]\\([^)]*\\)|[[`]|\\*\\*")
 	// program matches a code block in a programming language. Commands count as prose.

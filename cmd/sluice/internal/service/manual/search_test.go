@@ -167,3 +167,16 @@ func TestLinksFindSections(t *testing.T) {
 		}
 	}
 }
+
+// TestDeletedTopic requires the first match, because the reader has minutes to act.
+func TestDeletedTopic(t *testing.T) {
+	for _, question := range []string{
+		"I deleted a topic", "I deleted a topic by mistake, can I get it back", "undo topic delete", "recover a deleted topic",
+		"undelete topic", "accidentally deleted a topic", "trimmed a topic by mistake",
+	} {
+		matches, err := Search(question)
+		if len(matches) == 0 || matches[0].Name != "backup-and-migration/backup" || !strings.HasPrefix(matches[0].Section, "I deleted") {
+			t.Errorf("%q finds %+v, %v", question, matches[:min(len(matches), 1)], err)
+		}
+	}
+}
