@@ -7,6 +7,8 @@
 //	replica/member      connects the engine, liveness and the transport in one broker
 //	replica/transport   the wire between brokers: raft messages, liveness, calls, streams
 //
+// Package internal/admission decides when the engine accepts a write.
+//
 // It knows the log below and nothing of controllers, groups or transactions above: they are told
 // to it as plain values.
 package replica

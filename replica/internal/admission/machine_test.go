@@ -1,0 +1,128 @@
+package admission
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+)
+
+// caller gives a machine random input within its contract.
+type caller struct {
+	m       *Machine
+	now     time.Duration
+	logs    [3]Log
+	end     kafkaproto.Offset
+	waiting []*Ticket
+	granted []*Ticket // not yet appended
+}
+
+func (c *caller) request(t *rapid.T) {
+	ticket := &Ticket{
+		Owner:    memory.OwnerOf(rapid.SampledFrom([]string{"a", "b"}).Draw(t, "user"), netip.Addr{}),
+		Writer:   new(Writer),
+		Log:      c.log(t),
+		Route:    Route{ID: rapid.Uint64Range(0, 2).Draw(t, "route")},
+		Size:     rapid.SampledFrom([]int64{32 << 10, mib, 100 * mib}).Draw(t, "size"),
+		Deadline: c.now + 5*time.Second,
+	}
+
+	if c.m.Request(c.now, ticket) {
+		c.granted = append(c.granted, ticket)
+	} else {
+		c.waiting = append(c.waiting, ticket)
+	}
+}
+
+func (c *caller) log(t *rapid.T) *Log {
+	return &c.logs[rapid.IntRange(0, len(c.logs)-1).Draw(t, "log")]
+}
+
+func (c *caller) finish(t *rapid.T) {
+	if len(c.granted) == 0 {
+		return
+	}
+
+	i := rapid.IntRange(0, len(c.granted)-1).Draw(t, "ticket")
+	if rapid.Bool().Draw(t, "fails") {
+		c.m.Cancel(c.now, c.granted[i])
+	} else {
+		c.end++
+		c.m.Appended(c.now, c.granted[i], c.end)
+	}
+	c.granted = slices.Delete(c.granted, i, i+1)
+}
+
+func (c *caller) advance(t *rapid.T) {
+	offsets := rapid.Int64Range(0, int64(c.end))
+	c.m.Advance(c.now, c.log(t), kafkaproto.Offset(offsets.Draw(t, "synced")), kafkaproto.Offset(offsets.Draw(t, "committed")))
+}
+
+func (c *caller) tick(t *rapid.T) {
+	c.now += rapid.SampledFrom([]time.Duration{TickEvery, 2 * time.Second, 2 * time.Minute}).Draw(t, "pause")
+	c.m.Tick(c.now, Observation{Backlog: rapid.Int64Range(0, 100*mib).Draw(t, "backlog"), WallMs: c.now.Milliseconds()})
+}
+
+func (c *caller) check(t *rapid.T) {
+	for _, ticket := range c.m.Granted() {
+		i := slices.Index(c.waiting, ticket)
+		if i < 0 {
+			t.Fatal("a ticket was granted that was not waiting")
+		}
+		c.waiting = slices.Delete(c.waiting, i, i+1)
+		c.granted = append(c.granted, ticket)
+	}
+
+	for _, ticket := range c.waiting {
+		if c.now >= ticket.Deadline || c.m.isReady(c.now, ticket) {
+			t.Fatalf("a ticket still waits: %+v", ticket)
+		}
+	}
+
+	held := make(map[*window]int64)
+	for _, ticket := range c.granted {
+		held[c.m.disk] += ticket.Size
+		held[ticket.route] += ticket.Size
+	}
+	for i := range c.logs {
+		for _, ticket := range c.logs[i].unsynced {
+			held[c.m.disk] += ticket.Size
+		}
+		for _, ticket := range c.logs[i].uncommitted {
+			if !c.logs[i].isolated {
+				held[ticket.route] += ticket.Size
+			}
+		}
+	}
+
+	for _, w := range []*window{c.m.disk, c.m.routes[1], c.m.routes[2]} {
+		if w != nil && (w.used != held[w] || min(w.light[0], w.light[1]) < 0 || w.limit < minLimit) {
+			t.Fatalf("the tickets have %d bytes in the window %+v", held[w], *w)
+		}
+	}
+}
+
+func TestWindowsMatchTheirTickets(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c := &caller{m: New(0)}
+		t.Repeat(map[string]func(*rapid.T){
+			"request": c.request,
+			"again":   c.request,
+			"finish":  c.finish,
+			"advance": c.advance,
+			"tick":    c.tick,
+			"drop":    func(t *rapid.T) { c.m.Drop(c.now, c.log(t)) },
+			"expedite": func(*rapid.T) {
+				if len(c.waiting) > 0 {
+					c.m.Expedite(c.now, c.waiting[0])
+				}
+			},
+			"": c.check,
+		})
+	})
+}

@@ -1,0 +1,44 @@
+package admission
+
+import "time"
+
+const (
+	// Quantum is the size of the smallest ticket.
+	Quantum = 32 << 10
+	// batchOverhead is what a batch costs beside its bytes, in Raft, the indexes and the write-ahead log.
+	batchOverhead = 256
+)
+
+// Meter spares a writer's small batches the machine and its lock. They pass freely until they add up to a Quantum, and
+// the last one takes a ticket for all. The zero value is ready, and only the writer uses it.
+type Meter struct {
+	owed     int64
+	begun    bool
+	waitedAt time.Duration
+}
+
+// Add counts a batch, and returns the size of the ticket that it needs, or 0.
+func (m *Meter) Add(size int) int64 {
+	m.owed += int64(size) + batchOverhead
+	if m.owed < Quantum {
+		return 0
+	}
+
+	owed := m.owed
+	m.owed = 0
+	return owed
+}
+
+// Waited notes that a ticket had to wait. Its clock is that of IsBystander, and need not be the machine's.
+func (m *Meter) Waited(now time.Duration) {
+	m.begun = true
+	m.waitedAt = now
+}
+
+// IsBystander reports whether the writer is no part of a load that is being slowed.
+func (m *Meter) IsBystander(now time.Duration) bool {
+	if !m.begun || now < m.waitedAt {
+		m.Waited(now)
+	}
+	return now-m.waitedAt > bystanderAfter
+}

@@ -1,0 +1,110 @@
+package admission
+
+import "time"
+
+const (
+	// initialLimit takes a slow volume well under 100 ms, and a fast one outgrows it within a few periods.
+	initialLimit = 2 << 20
+	// minLimit keeps a leader's writers going while other leaders fill its disk.
+	minLimit = 512 << 10
+	// initialRate is in bytes per second. The first limit of a route also covers its round trip at this rate.
+	initialRate = 32 << 20
+	// fairRate is added to each measured rate. Leaders that share a follower then converge on equal windows, as in FAST TCP.
+	fairRate = 3 << 20
+	// largeTicket is the size from which light tickets have an allowance of their own, because one can fill it.
+	largeTicket = 256 << 10
+	// minPeriod is the shortest time over which a rate is measured.
+	minPeriod = 20 * time.Millisecond
+)
+
+// window bounds the bytes that wait for one resource by what that resource completes within a delay.
+type window struct {
+	limit int64
+	used  int64
+	light [2]int64 // the parts of used that have passed the queue, by Ticket.class
+
+	roundTrip time.Duration // of a route
+	delay     time.Duration // the mean of the last period
+	usedAt    time.Duration
+	period    period
+}
+
+// period is the measurement from which the next limit follows.
+type period struct {
+	start       time.Duration
+	bytes       int64
+	byteSeconds float64
+	limited     bool // a ticket has found the window full
+}
+
+func newWindow(now, roundTrip time.Duration) *window {
+	return &window{limit: initialLimit + int64(roundTrip.Seconds()*initialRate), usedAt: now, period: period{start: now}}
+}
+
+// hasRoom ignores a window that only light tickets fill, so that they cannot starve the queue.
+func (w *window) hasRoom() bool {
+	if w.used < w.limit || w.used == w.light[0]+w.light[1] {
+		return true
+	}
+
+	w.period.limited = true
+	return false
+}
+
+func (w *window) hasRoomForLight(t *Ticket) bool { return w.light[t.class()] < w.limit/2 }
+
+func (t *Ticket) class() int {
+	if t.Size < largeTicket {
+		return 0
+	}
+	return 1
+}
+
+// touch starts a new period after a pause, which would lower the measured rate.
+func (w *window) touch(now time.Duration) {
+	if w.used == 0 && now-w.usedAt > minPeriod {
+		w.period = period{start: now}
+	}
+	w.usedAt = now
+}
+
+func (w *window) add(t *Ticket) {
+	w.used += t.Size
+	if t.light {
+		w.light[t.class()] += t.Size
+	}
+}
+
+func (w *window) remove(t *Ticket) {
+	w.used -= t.Size
+	if t.light {
+		w.light[t.class()] -= t.Size
+	}
+}
+
+// measure counts a ticket that the resource has completed. After a period, it moves the limit towards the goal.
+func (w *window) measure(now time.Duration, t *Ticket, goal time.Duration) {
+	p := &w.period
+	p.bytes += t.Size
+	p.byteSeconds += float64(t.Size) * (now - t.grantedAt).Seconds()
+	w.usedAt = now
+
+	delay := time.Duration(p.byteSeconds / float64(p.bytes) * float64(time.Second))
+	elapsed := now - p.start
+	if elapsed < max(delay, minPeriod) {
+		return
+	}
+
+	rate := float64(p.bytes) / elapsed.Seconds()
+	fair := int64(fairRate * goal.Seconds())
+	next := min(max(int64(rate*goal.Seconds())+fair, w.limit/2, minLimit), 2*w.limit)
+	switch {
+	case delay > goal:
+		w.limit = min(next, w.limit+fair)
+	case p.limited: // Otherwise the rate is that of the writers, and says nothing about the resource.
+		w.limit = max(next, w.limit)
+	}
+
+	w.delay = delay
+	w.period = period{start: now}
+}
