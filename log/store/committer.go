@@ -14,6 +14,8 @@ type committer struct {
 	*commit.Committer
 	s       *Store
 	beganMs atomic.Int64 // start of the current round by Store.steady, or 0
+	speed   diskSpeed
+	work    roundWork // of the current round
 }
 
 func newCommitter(s *Store) *committer { return &committer{Committer: commit.New(), s: s} }
@@ -42,8 +44,11 @@ func (c *committer) close() {
 func (c *committer) setBusy(busy bool) {
 	if busy {
 		c.beganMs.Store(c.s.stalls.clock.Millis())
+		c.work = roundWork{}
+		c.speed.begin(c.s.clock.Steady(), c.s.wal.appended.Load())
 	} else {
 		c.beganMs.Store(0)
+		c.speed.end(c.s.clock.Steady(), c.s.wal.appended.Load(), c.work)
 	}
 }
 
@@ -100,6 +105,7 @@ func (t *target) Prepare(p *commit.Plan) bool {
 	default:
 		p.Segments = append(p.Segments, m.active)
 	}
+	l.store.committer.work = roundWork{anything: true, segments: len(p.Segments) > 0}
 	return true
 }
 
