@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -142,7 +143,7 @@ func (b *budget) end(l *lease) {
 // advanceLocked grants what fits now, in the order of the ledger.
 func (b *budget) advanceLocked() {
 	for len(b.mu.line) > 0 {
-		c := slices.MinFunc(b.mu.line, func(x, y *claim) int { return x.l.account.Compare(y.l.account) }) // the first of equals
+		c := slices.MinFunc(b.mu.line, (*claim).compare) // the first of equals
 		if !b.fitsLocked(c.l, c.n) {
 			return
 		}
@@ -150,6 +151,13 @@ func (b *budget) advanceLocked() {
 		b.mu.line = slices.DeleteFunc(b.mu.line, func(other *claim) bool { return other == c })
 		close(c.granted)
 	}
+}
+
+// compare puts an owner's small frames before its large ones. Those of a bulk load can fill the budget while they wait
+// in their handlers, and the same owner's light clients must not queue behind them.
+func (c *claim) compare(other *claim) int {
+	large := func(c *claim) int64 { return min(max(c.n-smallFrame, 0), 1) }
+	return cmp.Or(c.l.account.Compare(other.l.account), cmp.Compare(large(c), large(other)))
 }
 
 // displaces reports whether the slow sender of l must give way to another owner: to one that holds less, or, if it has

@@ -112,6 +112,24 @@ func TestBudgetLine(t *testing.T) {
 	})
 }
 
+func TestSmallFramePassesItsOwnersLargeOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const large = 1 << 20
+		b := &budget{limit: 2 * large}
+		one := lease{account: b.open(user(1))}
+		first, over, third, small := one, one, one, one
+		b.grow(&first, large, false, nil, time.Hour, noWait)
+		b.grow(&over, large, false, nil, time.Hour, noWait)
+		go b.grow(&third, large, false, nil, time.Hour, noWait)
+		synctest.Wait()
+
+		if !b.grow(&small, smallFrame, false, nil, time.Second, noWait) {
+			t.Error("the small frame waits although it fits")
+		}
+		b.end(&over)
+	})
+}
+
 // TestBudgetLineLeft: nobody passes the line, and who leaves it lets the next one up.
 func TestBudgetLineLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

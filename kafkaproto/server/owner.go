@@ -24,6 +24,9 @@ func (c *Conn) ChargeTo(o memory.Owner) {
 	c.ctx.Store(new(memory.WithOwner(connContext{untilStopped{context.Background(), c.gone}, c}, o)))
 }
 
+// Owner returns the argument of the last ChargeTo. A handler calls it from Serve.
+func (c *Conn) Owner() memory.Owner { return c.owner }
+
 // Context returns a context that has the connection's memory.Owner, and ends when no response can reach the client.
 //
 // The reader does not see a disconnect while it is in Serve. Err therefore asks the socket, and closes the connection
