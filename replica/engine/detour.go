@@ -45,6 +45,7 @@ type detoured struct {
 
 // setDetour applies Spec.Detour. The caller holds mu, or is the only user.
 func (r *replicated) setDetour(on bool) {
+	r.detoured.Store(on)
 	switch {
 	case on && r.detours == nil:
 		r.detours = new(detours)

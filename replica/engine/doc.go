@@ -52,9 +52,11 @@
 //	E20 A follower that keeps up counts as caught up at any distance (distance.go).
 //	E21 Only appends to a voter that keeps up take a Detour. At a loss, a delay or a change of path, Raft repeats the
 //	    pending ones directly (detour.go).
+//	E22 A Writer appends at the rate at which its records become durable. Its Turn begins within its patience, and holds
+//	    nothing once the partition is no longer led here (admission.go).
 //
 // Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock, credit.mu,
-// distances.mu, the windows' locks and replicated.leadMu may be taken under replicated.mu. Only a group's lock is held
+// distances.mu, admitter.mu, the windows' locks and replicated.leadMu may be taken under replicated.mu. Only a group's lock is held
 // during disk I/O, and no lock during a callback. replicated.votersMu comes directly after replicated.mu.
 //
 // Goroutines: with a transport, the workers and the ticker. Tasks such as receiving a snapshot have one each. Close waits

@@ -109,6 +109,7 @@ type Engine struct {
 	turns        turns
 	distances    distances
 	windows      windows
+	admitter     admitter
 	catchUp      throttle // of what is sent to replicas that are being added
 	fetched      throttle // of the files that are fetched for those here
 	keepsLeaders atomic.Bool
@@ -129,6 +130,7 @@ func New(o Options) *Engine {
 	e.managed.mayVoteWith, e.lazyCommit, e.mayReplace = o.MayVoteWith, o.LazyCommit, o.MayReplace
 	e.retryLog = limitWarnings(e.log, e.clock)
 	e.windows.e = e
+	e.admitter.e = e
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)
 	e.mu.byID = make(map[kafkaproto.PartitionID]*Partition)
@@ -480,6 +482,7 @@ func (e *Engine) Close() {
 	e.mu.Lock()
 	e.mu.shut = true
 	e.mu.Unlock()
+	e.admitter.close()
 	e.stopWorkers()
 	for _, p := range e.All() {
 		p.shut(kafkaproto.Faultf(kerr.NotLeaderForPartition, "the broker is shutting down"))

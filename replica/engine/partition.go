@@ -29,14 +29,15 @@ type Partition struct {
 	form sync.RWMutex               // held by appends in the solo form, so that it can be left
 
 	hw        atomic.Int64
-	written   atomic.Int64          // bytes appended here
-	read      atomic.Int64          // bytes given to readers
-	minInSync atomic.Int32          // min.insync.replicas
-	spread    atomic.Uint64         // up to which index enough replicas have everything (countSpread)
-	cuts      atomic.Uint64         // how often a tail was cut off; it moves with mu held
-	replica   atomic.Uint64         // the id of the replica here; 0: not known, in the solo form
-	gone      atomic.Pointer[error] // why it is out of service for good; set with mu held
-	shared    atomic.Bool           // without a group, as the log was damaged when it was opened: others may lead
+	written   atomic.Int64             // bytes appended here
+	read      atomic.Int64             // bytes given to readers
+	minInSync atomic.Int32             // min.insync.replicas
+	spread    atomic.Uint64            // up to which index enough replicas have everything (countSpread)
+	cuts      atomic.Uint64            // how often a tail was cut off; it moves with mu held
+	replica   atomic.Uint64            // the id of the replica here; 0: not known, in the solo form
+	gone      atomic.Pointer[error]    // why it is out of service for good; set with mu held
+	shared    atomic.Bool              // without a group, as the log was damaged when it was opened: others may lead
+	admitted  atomic.Pointer[admitted] // nil unless it has had a Turn lately
 	news      news
 	postponed *postponed // shared by all partitions
 
@@ -252,6 +253,7 @@ func (p *Partition) observe(ev store.Event) {
 		p.wake()
 	default:
 		p.advance()
+		p.noteDurable()
 	}
 }
 

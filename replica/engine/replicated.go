@@ -61,6 +61,7 @@ type replicated struct {
 	reassignment atomic.Pointer[reassignment] // nil in a managed group
 	resigned     atomic.Bool                  // lead was changed while the group was blocked
 	ranked       atomic.Bool                  // Spec.Ranked
+	detoured     atomic.Bool                  // Spec.Detour
 	syncCanWait  atomic.Bool                  // Synced needs no round of its own (E18); take resets it under the inbox's lock
 
 	in struct {
@@ -182,6 +183,7 @@ func (r *replicated) observe(ev store.Event) {
 		r.g.Observe(ev)
 	case store.Synced:
 		r.p.endSyncWaits(ev.Offset)
+		r.p.noteDurable()
 		r.in.Lock()
 		r.in.synced = max(r.in.synced, ev.Ticket)
 		canWait := r.syncCanWait.Load()
@@ -468,6 +470,7 @@ func (r *replicated) ticked(after *after) {
 	if r.g.Role().Ready {
 		r.reconcile()
 		r.lookAtLag(after)
+		r.noteBacklog()
 		r.giveBack()
 	}
 	if r.detours != nil && r.g.Role().Leading {

@@ -98,6 +98,7 @@ func (p *Partition) committed(hw kafkaproto.Offset, after *after) {
 		return
 	}
 	p.hw.Store(int64(hw))
+	p.noteDurable()
 	var few [8]commitWait
 	for _, w := range p.takeDue(hw, few[:0]) {
 		fn := w.fn // The closure would copy all of w.

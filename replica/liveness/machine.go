@@ -163,6 +163,13 @@ func (m *Machine) DiskCycle(now time.Time) {
 	m.after(now)
 }
 
+// DiskWorked is DiskCycle for a time in the past. It takes effect with the next input.
+func (m *Machine) DiskWorked(at time.Time) {
+	if at.After(m.diskEnded) {
+		m.diskEnded = at
+	}
+}
+
 // DiskFull tells whether the disk has room for records. Peers hear of it with the next beat.
 func (m *Machine) DiskFull(full bool) { m.full = full }
 

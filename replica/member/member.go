@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -70,7 +71,8 @@ type Member struct {
 		closed  bool
 		relayed []relayedPeer // not logged yet
 	}
-	tasks *task.Group
+	tasks   *task.Group
+	probing atomic.Bool // a sync of the probe file is under way
 }
 
 // New makes a member that has no peers yet. Attach and Start follow.
@@ -226,6 +228,7 @@ func (m *Member) advance() {
 	}
 	m.with(func(l *liveness.Machine) {
 		l.SetIncarnation(incarnation)
+		m.creditRounds(l)
 		l.DiskFull(full)
 		l.DiskSpace(liveness.Space{Free: free, Reserve: reserve})
 		l.Advance(m.o.Clock.Now())

@@ -22,6 +22,9 @@ const (
 // probe writes and syncs a small file, and returns the delay until the next time.
 func (m *Member) probe(context.Context) time.Duration {
 	began := m.o.Clock.Now()
+	m.probing.Store(true)
+	defer m.probing.Store(false)
+
 	// A full disk is no disk that hangs: the sync of what is there is what counts.
 	if err := touch(m.o.FS, path.Join(m.o.Dir, ProbeFile)); err == nil || vfs.IsNoSpace(err) {
 		m.engine.DiskSynced(m.o.Clock.Now().Sub(began))
@@ -33,6 +36,16 @@ func (m *Member) probe(context.Context) time.Duration {
 		return clock.UntilTick(now, probeEvery)
 	}
 	return 0 // a pause would add to the age of a slow disk's last sync, and make it count as stalled
+}
+
+// creditRounds lets the commit rounds stand in for a probe that waits behind them, because a busy disk is not a stalled one.
+func (m *Member) creditRounds(l *liveness.Machine) {
+	if !m.probing.Load() {
+		return
+	}
+	if ago, known := m.engine.DiskWorkedAgo(); known {
+		l.DiskWorked(m.o.Clock.Now().Add(-ago))
+	}
 }
 
 func touch(fsys vfs.FS, name string) error {

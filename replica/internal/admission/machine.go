@@ -49,12 +49,15 @@ type Ticket struct {
 	route     *window // nil without a Route
 	finish    int64   // its writer's position once it is served
 	credit    int64   // what its writer has left then
-	waiting   bool    // Request has returned false, and Granted has yet to return it
+	waiting   bool    // Request has returned false, and it is not granted yet
 	granted   bool
 	light     bool
 	grantedAt time.Duration
 	end       kafkaproto.Offset
 }
+
+// IsWaiting reports whether the ticket is in the queue.
+func (t *Ticket) IsWaiting() bool { return t.waiting }
 
 // Observation is what the driver reports with a tick.
 type Observation struct {

@@ -12,9 +12,9 @@ const (
 // Meter spares a writer's small batches the machine and its lock. They pass freely until they add up to a Quantum, and
 // the last one takes a ticket for all. The zero value is ready, and only the writer uses it.
 type Meter struct {
-	owed     int64
-	begun    bool
-	waitedAt time.Duration
+	owed      int64
+	calm      bool // it has written since its last wait
+	calmSince time.Duration
 }
 
 // Add counts a batch, and returns the size of the ticket that it needs, or 0.
@@ -29,16 +29,15 @@ func (m *Meter) Add(size int) int64 {
 	return owed
 }
 
-// Waited notes that a ticket had to wait. Its clock is that of IsBystander, and need not be the machine's.
-func (m *Meter) Waited(now time.Duration) {
-	m.begun = true
-	m.waitedAt = now
-}
+// Waited notes that a ticket had to wait.
+func (m *Meter) Waited() { m.calm = false }
 
-// IsBystander reports whether the writer is no part of a load that is being slowed.
+// IsBystander reports whether the writer is no part of a load that is being slowed. It is called for each batch,
+// with the time of any clock.
 func (m *Meter) IsBystander(now time.Duration) bool {
-	if !m.begun || now < m.waitedAt {
-		m.Waited(now)
+	if !m.calm || now < m.calmSince {
+		m.calm = true
+		m.calmSince = now
 	}
-	return now-m.waitedAt > bystanderAfter
+	return now-m.calmSince > bystanderAfter
 }

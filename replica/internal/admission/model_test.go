@@ -189,7 +189,7 @@ func (w *world) send(c *client, sentAt time.Duration) {
 	if w.unlimited || m.Request(w.now, t) {
 		t.Ready()
 	} else {
-		c.meter.Waited(w.now)
+		c.meter.Waited()
 	}
 }
 
