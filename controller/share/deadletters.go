@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/coord"
@@ -236,19 +237,48 @@ func (s *Service) appendLetters(id kafkaproto.PartitionID, letters batch.Batch, 
 	if settings.TimestampType == config.LogAppendTime {
 		check.TimestampType = batch.LogAppendTime
 	}
-	var appended engine.AppendResult
 	admitted, _, err := batch.Admit(letters.Clone(), check) // the append changes the batch, which may be sent again
-	if err == nil {
-		if s.o.Image().FeatureLevel() >= feature.Level6 {
-			admitted.Batch.MarkFromBroker()
-		}
-		appended, err = log.Append(admitted.Batch, engine.AppendOptions{
-			NowMs: check.NowMs, All: true, Synced: true, Producer: producer.CheckOptions{Origin: producer.Coordinator},
-		})
-	}
 	if err != nil {
 		done(err)
 		return
 	}
-	log.WhenAppended(appended, done)
+	if s.o.Image().FeatureLevel() >= feature.Level6 {
+		admitted.Batch.MarkFromBroker()
+	}
+	s.appendInTurn(log, admitted.Batch, check.NowMs, done)
+}
+
+const (
+	// letterPatience is the longest wait of dead letters for admission. It is far below the sender's timeout.
+	letterPatience = time.Second
+	// maxWaitingLetters is the largest batch that waits, because the memory budget does not cover it meanwhile.
+	maxWaitingLetters = 2 << 20
+)
+
+// appendInTurn appends dead letters once the disk and the followers have room. They share one user's part with the mirrors.
+func (s *Service) appendInTurn(log *engine.Partition, letters batch.Batch, nowMs int64, done func(error)) {
+	request := engine.TurnRequest{Writer: new(engine.Writer), Patience: letterPatience}
+	request.Weight = s.o.Engine.Weigh(request.Writer, len(letters), nowMs)
+	if len(letters) > maxWaitingLetters {
+		request.Patience = 0
+	}
+
+	turn := s.o.Engine.TakeTurn(log, request)
+	write := func() {
+		appended, err := log.Append(letters, engine.AppendOptions{
+			NowMs: nowMs, All: true, Synced: true, Producer: producer.CheckOptions{Origin: producer.Coordinator},
+		})
+		turn.End(appended.End)
+		if err != nil {
+			done(err)
+			return
+		}
+		log.WhenAppended(appended, done)
+	}
+
+	if turn.Waits() {
+		turn.WhenBegun(func() { s.tasks.Go(write) })
+	} else {
+		write()
+	}
 }

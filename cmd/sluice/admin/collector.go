@@ -108,6 +108,7 @@ func (c *collector) collect(s *sink) {
 	c.Broker.Txns.Prepared(func(p coordinator.Prepared) { prepared <- p })
 	c.collectBroker(s)
 	c.collectWAL(s)
+	c.collectAdmission(s)
 	c.collectScrub(s)
 	c.collectDeletions(s)
 	c.collectNetwork(s)

@@ -74,7 +74,12 @@ func (b *Broker) produce(r *Request) {
 				op.refuse(rp, topic, err, nil)
 				continue
 			}
-			op.appendTo(rp, topic, t.Partitions[j].Records, now, req.TransactionID != nil)
+			records := t.Partitions[j].Records
+			turn := op.awaitTurn(topic, rp.Partition, len(records), now)
+			if turn.Waits() {
+				now = b.nowMs()
+			}
+			turn.End(op.appendTo(rp, topic, records, now, req.TransactionID != nil))
 		}
 	}
 	op.finishAppend(timeoutMs)
@@ -111,21 +116,22 @@ type written struct {
 }
 
 // appendTo checks and appends one partition's batch; the answer's part is filled in at once, by the commit, or
-// when the partition has a leader.
+// when the partition has a leader. It returns the offset after the batch, or 0 if it has appended nothing.
 func (op *produceOp) appendTo(
 	rp *kmsg.ProduceResponseTopicPartition, t *Topic, records []byte, now int64, inTxn bool,
-) {
+) kafkaproto.Offset {
 	id := t.PartitionID(rp.Partition)
 	if op.joinsLine(id) {
 		op.await(rp, t, records, now, inTxn, false)
-		return
+		return 0
 	}
 	w := op.write(t, rp.Partition, records, now, inTxn)
 	if op.acks != 0 && errors.Is(w.err, kerr.NotLeaderForPartition) && op.b.electing(id) {
 		op.await(rp, t, records, now, inTxn, op.b.leads(id))
-		return
+		return 0
 	}
 	op.settle(rp, t, w)
+	return w.end()
 }
 
 // write appends one batch. Its sync waits for Engine.Push, so that a request needs one for all its partitions.

@@ -107,26 +107,27 @@ type Broker struct {
 
 	controllerEndpoint controllerEndpoint
 
-	topics     atomic.Pointer[topicTable]
-	sessions   sessionCache
-	leaderless leaderless
-	referrals  referrals
-	catchUp    catchUp
-	frameGrace frameGrace
-	lines      lines // producers that wait for a leader
-	loads      loadWaits
-	failures   failures
-	rejections rejections
-	crossRack  rackBytes
-	decisions  samples.Decisions
-	rebalances samples.Rebalances
-	running    tasks    // woken fetches
-	conns      sync.Map // of *ClientInfo
-	draining   atomic.Bool
-	verifying  atomic.Bool   // see recheck
-	finds      *memory.Share // searches for records that run
-	listings   listings
-	earlyFinds atomic.Int32 // see lookUpEarly
+	topics       atomic.Pointer[topicTable]
+	sessions     sessionCache
+	leaderless   leaderless
+	referrals    referrals
+	catchUp      catchUp
+	frameGrace   frameGrace
+	lines        lines // producers that wait for a leader
+	loads        loadWaits
+	failures     failures
+	rejections   rejections
+	crossRack    rackBytes
+	decisions    samples.Decisions
+	rebalances   samples.Rebalances
+	heavyWriters heavyWriters
+	running      tasks    // woken fetches
+	conns        sync.Map // of *ClientInfo
+	draining     atomic.Bool
+	verifying    atomic.Bool   // see recheck
+	finds        *memory.Share // searches for records that run
+	listings     listings
+	earlyFinds   atomic.Int32 // see lookUpEarly
 
 	failedMs, failedSkipped atomic.Int64 // of appendFailed
 }

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
@@ -16,6 +18,9 @@ func (b *Broker) tagLatency(r *Request, request, response *kmsg.Tags) {
 	report := ext.LatencyReport{Denied: !r.permits(acl.Describe, acl.Cluster())}
 	if !report.Denied {
 		report.Latency = b.Latency()
+		if s := report.Latency.Slowed; s != nil {
+			s.Topics = slices.DeleteFunc(s.Topics, func(name string) bool { return !r.permits(acl.Describe, acl.Topic(name)) })
+		}
 		if b.RoundTrips != nil {
 			report.RoundTrips = b.RoundTrips()
 		}

@@ -10,7 +10,7 @@ import (
 
 // produceTimeline divides the time of one produce request:
 //
-//	received ── other ──► appended ── sync ──► synced here ── replicas ──► response ── quota ──► next request
+//	received ── admission, other ──► appended ── sync ──► synced here ── replicas ──► response ── quota ──► next request
 //
 // With several partitions, each point is that of the last one. Times are in microseconds since the request was received,
 // which keeps produceOp within its allocation size class.
@@ -61,7 +61,7 @@ func (op *produceOp) countWaits() {
 
 // produceWaits sums the waits of all produce requests, in nanoseconds.
 type produceWaits struct {
-	sync, replicas, quota atomic.Int64
+	admission, sync, replicas, quota atomic.Int64
 
 	// A quota delays a Kafka client after the response, where APIStats does not count. These fields hold the difference.
 	afterResponse atomic.Int64
@@ -89,11 +89,12 @@ func (s *Stats) ProduceTimes() samples.ProduceTimes {
 	const produceKey = 0
 	all, waits := s.API(produceKey), &s.produceWaits
 	times := samples.ProduceTimes{
-		Total:    time.Duration(all.TotalNano.Load() + waits.afterResponse.Load()),
-		Sync:     time.Duration(waits.sync.Load()),
-		Replicas: time.Duration(waits.replicas.Load()),
-		Quota:    time.Duration(waits.quota.Load()),
-		Bounds:   LatencyBounds[:],
+		Total:     time.Duration(all.TotalNano.Load() + waits.afterResponse.Load()),
+		Admission: time.Duration(waits.admission.Load()),
+		Sync:      time.Duration(waits.sync.Load()),
+		Replicas:  time.Duration(waits.replicas.Load()),
+		Quota:     time.Duration(waits.quota.Load()),
+		Bounds:    LatencyBounds[:],
 	}
 
 	for i := range all.Buckets {

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/kafkaproto/units"
+	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // Request is one decoded request on its way to its answer.
@@ -52,6 +53,10 @@ type ClientInfo struct {
 	sent      sentRanges
 	order     requestOrder
 	blocked   time.Duration // how long the reader has waited in Request.block, which is not request time
+
+	// The reader alone uses these.
+	writer        engine.Writer
+	unlistedBytes int64 // see heavyWriters
 
 	pipelineWaits  pipelineWaits
 	awaitingLeader atomic.Int32 // its batches that wait for an election

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,9 +23,11 @@ func (e *env) clusterLatencyCommand() *cobra.Command {
 		Use:   "latency",
 		Short: "Show why writes are slow: produce latency and its parts, by broker",
 		Long: `Covers the produce requests of about the last 30 seconds, from their arrival at the broker.
-MEAN is the sum of four parts. SYNC is the wait for the broker's own disk, and REPLICAS the further wait for
+MEAN is the sum of five parts. SYNC is the wait for the broker's own disk, and REPLICAS the further wait for
 followers. QUOTA is the delay that a quota imposes on the client. OTHER is the rest, such as validation, a lack of
-CPU, or an election.
+CPU, or an election. ADMISSION is the wait of heavy writers while the disk or the followers have enough to do.
+SLOWED then names the cause (disk, replication or catch_up), and the heaviest client and topic. Both columns
+appear only if writers have waited.
 DISK is the mean duration of one sync, including those that the broker makes as a follower.
 NETWORK is the round trip to each other node, as node:time. A replicated write takes at least one.
 The command fails if a listed broker does not report, after it has shown the others.`,
@@ -52,15 +55,15 @@ func (e *env) showLatency(ctx context.Context, c *service.Client, form string) e
 	defer cancel()
 	all, errs := cluster.Latencies(ctx, c, slices.Sorted(slices.Values(listed.NodeIDs())))
 	if len(all) > 0 {
-		errs = append(errs, show(e, form, latencyListing(), all))
+		errs = append(errs, show(e, form, latencyListing(all), all))
 	}
 	return errors.Join(errs...)
 }
 
-func latencyListing() listing[cluster.BrokerLatency] {
+func latencyListing(all []cluster.BrokerLatency) listing[cluster.BrokerLatency] {
 	type row = cluster.BrokerLatency
 	broker := func(l row) string { return fmt.Sprint(l.Broker) }
-	return listing[row]{
+	table := listing[row]{
 		name: broker,
 		columns: []column[row]{
 			{head: "BROKER", cell: broker},
@@ -75,6 +78,13 @@ func latencyListing() listing[cluster.BrokerLatency] {
 			{head: "NETWORK", cell: func(l row) string { return roundTripsText(l.RoundTrips) }},
 		},
 	}
+
+	if slices.ContainsFunc(all, func(l row) bool { return l.Slowed != nil || l.AdmissionMs >= 0.5 }) {
+		table.columns = append(table.columns,
+			column[row]{head: "ADMISSION", cell: func(l row) string { return latencyText(l.AdmissionMs, l.Requests) }},
+			column[row]{head: "SLOWED", cell: func(l row) string { return cmp.Or(l.Slowed.Text(), "-") }})
+	}
+	return table
 }
 
 func roundTripsText(all []activity.RoundTrip) string {

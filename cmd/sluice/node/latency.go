@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
@@ -22,6 +23,7 @@ func (w *writeWatch) counters() activity.WriteSample {
 	return activity.WriteSample{
 		At:        n.o.Machine.clock().Steady(),
 		Produce:   n.broker.Stats.ProduceTimes(),
+		Slowed:    activity.SlowedTimes(n.broker.Engine.Slowed()),
 		Syncs:     disk.Syncs.Count,
 		SlowSyncs: disk.Syncs.Slow,
 		SyncTime:  disk.Syncs.Time,
@@ -36,7 +38,13 @@ func (w *writeWatch) sample(context.Context) time.Duration {
 }
 
 // latency returns the recent produce latency. It is zero until the node samples.
-func (w *writeWatch) latency() activity.Latency { return w.history.Latency(w.counters()) }
+func (w *writeWatch) latency() activity.Latency {
+	l := w.history.Latency(w.counters())
+	if l.Slowed != nil {
+		w.n.broker.NameHeavyWriters(l.Slowed)
+	}
+	return l
+}
 
 // roundTrips returns the measured round trips to the other nodes that are up.
 func (n *Node) roundTrips() (all []activity.RoundTrip) {
@@ -50,17 +58,48 @@ func (n *Node) roundTrips() (all []activity.RoundTrip) {
 }
 
 // problems states the severity, because a broker of an older release takes an unknown kind from a controller for an error.
-func (w *writeWatch) problems() []host.Problem {
+func (w *writeWatch) problems() (all []host.Problem) {
 	l := w.latency()
+	if l.Slowed != nil {
+		all = append(all, w.slowedProblem(l.Slowed))
+	}
 	if !l.DiskSlow || l.DiskSyncs == 0 {
-		return nil
+		return all
 	}
 
 	took := wording.Millis(int64(l.DiskSyncMs))
-	return []host.Problem{{
+	return append(all, host.Problem{
 		Kind:     "disk_slow",
 		Severity: host.Warning,
 		Text:     fmt.Sprintf("the disk of node %d is slow: a sync takes %s on average", w.n.controller.NodeID(), took),
 		Remedy:   `see its effect with "sluice cluster latency"; use a faster volume, or move other load off it`,
-	}}
+	})
+}
+
+func (w *writeWatch) slowedProblem(s *activity.Slowdown) host.Problem {
+	cause, capacity := "to the rate of its disk", "use a faster volume or more brokers"
+	switch s.Cause {
+	case activity.ByReplication:
+		cause, capacity = "to the rate of its followers' disks or of the links to them", "give those more bandwidth"
+	case activity.ByCatchUp:
+		cause, capacity = "so that a follower can catch up", "wait for that follower"
+	}
+
+	text := fmt.Sprintf("node %d is slowing heavy writers %s", w.n.controller.NodeID(), cause)
+	var clients []string
+	for _, c := range s.Clients {
+		clients = append(clients, c.String())
+	}
+	if len(clients) > 0 {
+		text += "; the most bytes come from client " + strings.Join(clients, ", ")
+	}
+	if len(s.Topics) > 0 {
+		text += ", and go to"
+	}
+
+	return host.Problem{
+		Kind: "writes_slowed", Severity: host.Warning, Text: text, Topics: s.Topics,
+		Remedy: `nothing is needed for a temporary load, because light clients go first; otherwise ` + capacity +
+			`, or limit the client with "sluice quota set"`,
+	}
 }

@@ -83,6 +83,10 @@ var sections = []struct {
 		{Name: "disk_slow", Severity: Warning, Readers: Public, Page: "operate/troubleshoot",
 			Cause:  "For half a minute, nine in ten syncs took 30 ms or more, or half of them on a saturated disk.",
 			Remedy: "Use a faster volume, or move other load off it. `sluice cluster latency` shows the effect."},
+		{Name: "writes_slowed", Severity: Warning, Readers: Administrators, HidesNames: true, Page: "operate/troubleshoot",
+			Cause: "For a quarter of the last 8 s, heavy writers have waited for the disk, for replication, or while a follower catches up. " +
+				"The problem names the heaviest clients and topics.",
+			Remedy: "None for a temporary load. Otherwise add capacity, or set a quota."},
 		{Name: "writes_failing", Severity: Error, Readers: Public, Page: "operate/troubleshoot",
 			Cause:  "Appends to a partition have failed for 10 s.",
 			Remedy: "Fix the disk or the limit that the error names."},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -16,8 +17,8 @@ import (
 // latencyTable shows the recent produce latency of the brokers that are up and respond promptly.
 func latencyTable(r *request, status *cluster.StatusReport) *table {
 	t := newTable("Produce latency, last 30 seconds",
-		"Broker", "Requests", "p99, at most", "Mean", "Waiting for sync", "For replicas", "For a quota", "Other", "One disk sync",
-		"Longest round trip")
+		"Broker", "Requests", "p99, at most", "Mean", "Waiting for sync", "For replicas", "For a quota", "For admission", "Other",
+		"One disk sync", "Longest round trip")
 	t.Empty = empty{"Latency is not available", "It needs the Describe permission on the cluster."}
 	if !r.mayDescribe(acl.Cluster()) {
 		return t
@@ -42,9 +43,13 @@ func latencyTable(r *request, status *cluster.StatusReport) *table {
 		if l.DiskSlow {
 			disk.Badges = append(disk.Badges, badge{"slow", warn})
 		}
+		admission := latencyCell(l.AdmissionMs, l.Requests)
+		if l.Slowed != nil { // The list of problems names the clients.
+			admission.Badges = append(admission.Badges, badge{strings.ReplaceAll(l.Slowed.Cause, "_", "-"), warn})
+		}
 		t.add(brokerCell(l.Broker), number(count(l.Requests)), latencyCell(math.Ceil(l.P99Ms), l.Requests), latencyCell(l.MeanMs, l.Requests),
 			latencyCell(l.SyncMs, l.Requests), latencyCell(l.ReplicasMs, l.Requests), latencyCell(l.QuotaMs, l.Requests),
-			latencyCell(l.OtherMs, l.Requests), disk, roundTripCell(l.RoundTrips))
+			admission, latencyCell(l.OtherMs, l.Requests), disk, roundTripCell(l.RoundTrips))
 	}
 	return t
 }

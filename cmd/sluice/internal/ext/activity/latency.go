@@ -15,7 +15,7 @@ const (
 	minSlowIntervals, minSlowSyncs = 8, 20
 )
 
-// Latency describes a broker's recent produce requests. The four parts are means over all of them, and add up to MeanMs.
+// Latency describes a broker's recent produce requests. The five parts are means over all of them, and add up to MeanMs.
 type Latency struct {
 	WindowMs int64   `json:"window_ms"`
 	Requests int64   `json:"requests"`
@@ -26,11 +26,15 @@ type Latency struct {
 	ReplicasMs float64 `json:"replicas_ms"`
 	QuotaMs    float64 `json:"quota_ms"`
 	OtherMs    float64 `json:"other_ms"`
+	// AdmissionMs is the wait before the append, while the disk or the followers have enough to do.
+	AdmissionMs float64 `json:"admission_ms,omitzero"`
 	// DiskSyncs counts the syncs that a write has waited for, also as a follower. DiskSyncMs is their mean duration.
 	DiskSyncs  int64   `json:"disk_syncs"`
 	DiskSyncMs float64 `json:"disk_sync_ms"`
 	// DiskSlow is true while the broker warns of its disk.
 	DiskSlow bool `json:"disk_slow"`
+	// Slowed is nil unless the broker has been holding back writes for the last seconds.
+	Slowed *Slowdown `json:"slowed,omitempty"`
 }
 
 // RoundTrip is the network's round trip from a broker to another node.
@@ -49,7 +53,7 @@ func (r RoundTrip) Text() string {
 
 // ProduceTimes are counters over the produce requests since a broker's start.
 type ProduceTimes struct {
-	Total, Sync, Replicas, Quota time.Duration
+	Total, Admission, Sync, Replicas, Quota time.Duration
 	// Buckets count the requests up to each of Bounds. The last one counts those above all.
 	Buckets []int64
 	Bounds  []time.Duration
@@ -59,6 +63,7 @@ type ProduceTimes struct {
 type WriteSample struct {
 	At      time.Duration // on the monotonic clock
 	Produce ProduceTimes
+	Slowed  SlowedTimes
 
 	Syncs, SlowSyncs int64
 	SyncTime         time.Duration
@@ -129,6 +134,13 @@ func (h *WriteHistory) Latency(now WriteSample) Latency {
 	}
 	l.DiskSyncMs = meanMs(now.SyncTime-first.SyncTime, l.DiskSyncs)
 	l.setRequests(first.Produce, now.Produce)
+
+	for _, s := range h.samples {
+		if now.At-s.At >= slowdownWindow {
+			first = s
+		}
+	}
+	l.Slowed = slowdownBetween(first, now)
 	return l
 }
 
@@ -145,11 +157,13 @@ func (l *Latency) setRequests(before, now ProduceTimes) {
 	syncing := now.Sync - before.Sync
 	replicas := now.Replicas - before.Replicas
 	quota := now.Quota - before.Quota
+	admission := now.Admission - before.Admission
+	l.AdmissionMs = meanMs(admission, l.Requests)
 	l.MeanMs = meanMs(total, l.Requests)
 	l.SyncMs = meanMs(syncing, l.Requests)
 	l.ReplicasMs = meanMs(replicas, l.Requests)
 	l.QuotaMs = meanMs(quota, l.Requests)
-	l.OtherMs = meanMs(total-syncing-replicas-quota, l.Requests)
+	l.OtherMs = meanMs(total-admission-syncing-replicas-quota, l.Requests)
 
 	l.P99Ms = -1
 	var within int64

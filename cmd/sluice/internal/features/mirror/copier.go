@@ -47,6 +47,7 @@ type task struct {
 	// described is the source's policy, read at the cursor's first gap.
 	described *compaction
 	turn      turn
+	writer    engine.Writer
 
 	// copier.mu guards these. Only the copier sets route, and only the fetcher clears it.
 	route   *route

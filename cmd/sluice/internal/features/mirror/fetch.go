@@ -35,6 +35,8 @@ const (
 	// commitWait is how long a partition that is slow to commit delays the others of its fetcher. A slower
 	// commit fails nothing: the partition joins a later fetch.
 	commitWait = 100 * time.Millisecond
+	// turnPatience is how long a partition that waits for admission delays the others of its fetcher.
+	turnPatience = time.Second
 	// batchesPerAppend limits the time for which one append holds the Raft group's lock.
 	batchesPerAppend = 512
 	// fetchByID is the first version of Fetch that names topics by id.
@@ -221,7 +223,7 @@ func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
 		if part == nil { // a throttled response has no partitions
 			continue
 		}
-		err := c.take(t, part, boundsOf, described)
+		err := c.take(ctx, t, part, boundsOf, described)
 		if len(part.RecordBatches) > 0 {
 			t.turn = turn{round: plan.round, bytes: len(part.RecordBatches)}
 		}
@@ -277,7 +279,7 @@ func awaitCommit(ctx context.Context, p *engine.Partition, end kafkaproto.Offset
 }
 
 // take appends one partition's part of a response.
-func (c *copier) take(t *task, part *kmsg.FetchResponseTopicPartition, boundsOf boundsLookup, described compactionLookup) error {
+func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopicPartition, boundsOf boundsLookup, described compactionLookup) error {
 	source := bounds{kafkaproto.Offset(part.LogStartOffset), kafkaproto.Offset(part.HighWatermark)}
 	switch err := kerr.ErrorForCode(part.ErrorCode); {
 	case isOutOfRange(t, part):
@@ -311,7 +313,7 @@ func (c *copier) take(t *task, part *kmsg.FetchResponseTopicPartition, boundsOf 
 			return err
 		}
 	}
-	if err := c.write(t, batches, c.allowedStart(t.p, source.start)); err != nil {
+	if err := c.writeInTurn(ctx, t, batches, source.start); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -324,6 +326,22 @@ func (c *copier) take(t *task, part *kmsg.FetchResponseTopicPartition, boundsOf 
 	t.copiedAt = c.r.o.Clock.Steady()
 	t.progress = progress{verified: true, source: source, seenMs: clock.Stamp(c.r.o.Clock)}
 	return nil
+}
+
+// writeInTurn is write once the disk and the followers have room. All mirrors share one user's part of them.
+func (c *copier) writeInTurn(ctx context.Context, t *task, batches []batch.Batch, sourceStart kafkaproto.Offset) error {
+	request := engine.TurnRequest{Writer: &t.writer, Patience: turnPatience}
+	nowMs := clock.Stamp(c.r.o.Clock)
+	for _, b := range batches {
+		request.Weight += c.r.o.Engine.Weigh(&t.writer, len(b), nowMs)
+	}
+
+	turn := c.r.o.Engine.TakeTurn(t.p, request)
+	defer func() { turn.End(t.p.LogEnd()) }()
+	if turn.Waits() { // The cursor has accepted the batches, so they are written even if ctx ends.
+		_ = async.AwaitErr(ctx, func(done func(error)) { turn.WhenBegun(func() { done(nil) }) })
+	}
+	return c.write(t, batches, c.allowedStart(t.p, sourceStart))
 }
 
 // write appends batches and follows the source's log start, unless the mirror has changed (M5).

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+// maxTurnWait bounds the waits of one request for admission. It is below the request timeout of clients.
+const maxTurnWait = 25 * time.Second
+
+// awaitTurn blocks the connection's reader until a batch may be appended, so that the backlog stays in the client. A wait
+// that lasts too long ends with the append: after an error, the client's next batch could overtake this one.
+func (op *produceOp) awaitTurn(t *Topic, partition int32, size int, nowMs int64) *engine.Turn {
+	b, r := op.b, op.r
+	writer := &r.Info().writer
+	weight := b.Engine.Weigh(writer, size, nowMs)
+	if weight == 0 {
+		return nil
+	}
+
+	p, err := t.led(partition)
+	if err != nil {
+		return nil
+	}
+
+	timeout := millis(r.Body.(*kmsg.ProduceRequest).TimeoutMillis)
+	patience := min(max(timeout, leastProduceWait), maxTurnWait) - b.Clock.Now().Sub(r.Received)
+	owner := r.Conn.Owner()
+	turn := b.Engine.TakeTurn(p, engine.TurnRequest{Writer: writer, Owner: owner, Weight: weight, Patience: patience})
+	b.heavyWriters.count(r, t, weight, nowMs, turn.Waits())
+	if !turn.Waits() {
+		return turn
+	}
+
+	began := b.Clock.Steady()
+	begun := make(chan struct{})
+	turn.WhenBegun(func() { close(begun) })
+	b.Engine.Push()
+	r.block(begun) // If the connection stops, a batch with acks=0 must still be appended.
+	b.Stats.produceWaits.admission.Add(int64(b.Clock.Steady() - began))
+	return turn
+}
+
+// end returns the offset after the batch, or 0 if the log has not grown.
+func (w *written) end() kafkaproto.Offset {
+	if w.err != nil || w.res.Duplicate {
+		return 0
+	}
+	return w.res.End
+}

@@ -1,0 +1,49 @@
+package activity
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestSlowdownNamesItsCause(t *testing.T) {
+	const s = time.Second
+	for want, times := range map[string]SlowedTimes{
+		"":            {Disk: s},
+		ByDisk:        {Disk: 5 * s, Replication: 2 * s, CatchUp: s},
+		ByReplication: {Disk: s, Replication: 8 * s},
+		ByCatchUp:     {Disk: 7 * s, CatchUp: 3 * s},
+	} {
+		got := ""
+		if slowdown := slowdownBetween(WriteSample{}, WriteSample{At: 10 * s, Slowed: times}); slowdown != nil {
+			got = slowdown.Cause
+		}
+		if got != want {
+			t.Errorf("%+v: the cause is %q, want %q", times, got, want)
+		}
+	}
+}
+
+func TestHeavyWriters(t *testing.T) {
+	var h HeavyWriters
+	h.Add(0, HeavyClient{ClientID: "bulk"}, "backfill", 100<<20)
+	h.Add(0, HeavyClient{ClientID: "half"}, "backfill", 50<<20)
+	for i := range 2 * maxHeavyKeys {
+		h.Add(20*time.Second, HeavyClient{ClientID: fmt.Sprint(i)}, "orders", 1000)
+	}
+
+	var s Slowdown
+	h.Name(21*time.Second, &s)
+	if !slices.Equal(s.Clients, []HeavyClient{{ClientID: "bulk"}, {ClientID: "half"}}) || !slices.Equal(s.Topics, []string{"backfill"}) {
+		t.Errorf("the heaviest are %+v", s)
+	}
+	if len(h.clients.current) > maxHeavyKeys {
+		t.Errorf("%d clients are kept", len(h.clients.current))
+	}
+
+	h.Name(time.Minute, &s)
+	if len(s.Clients)+len(s.Topics) > 0 {
+		t.Errorf("after the load, the heaviest are %+v", s)
+	}
+}
