@@ -70,7 +70,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-distance bench-zones bench-age bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -232,6 +232,10 @@ bench-volume: build ## both brokers on XFS with a cloud volume's limits, as root
 bench-full: build ## starts, memory and routine work of a broker with 2,000 partitions, on the cloud volume, as root (BENCH="-only crash")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -full -pairs 1 $(BENCH)
+
+bench-overload: $(if $(SLUICE_BIN),,build) ## a small application beside bulk loads, on both brokers, as root, in about 30 minutes (BENCH="-only links")
+	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -overload -pairs 1 $(BENCH)
 
 bench-distance: $(if $(SLUICE_BIN),,build) ## three brokers of each, 1, 30 and 70 ms apart, as root, in about 10 minutes (BENCH="-distances 150 -only transactions")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench

@@ -19,6 +19,8 @@
 //
 // With -distances, the driver runs in a network namespace of its own, and delays the packets between the brokers.
 //
+// With -overload, a small application runs beside bulk loads that fill such volumes, the links or the CPU.
+//
 // With -age, it compares two Sluice clusters that differ only in the length of their history.
 //
 // With -deployed, secured clusters run one after the other, under applications on three clients. See apps/start.
@@ -73,6 +75,7 @@ type settings struct {
 	age                      ageSettings
 	deployed                 deployedSettings
 	full                     fullSettings
+	overload                 overloadSettings
 	sustained                sustainedSettings
 	steady                   steadySettings
 	volume                   volumeSettings
@@ -102,6 +105,7 @@ func parse(args []string) (settings, error) {
 	s.age.register(f)
 	s.deployed.register(f)
 	s.full.register(f)
+	s.overload.register(f)
 	s.sustained.register(f)
 	s.steady.register(f)
 	s.volume.register(f)
@@ -122,6 +126,9 @@ func compare(args []string) error {
 	}
 	if s.deployed.redraw {
 		return s.redrawDeployed()
+	}
+	if s.overload.on && os.Getenv(ownMountsVar) == "" {
+		return inNamespace(mountNamespace|networkNamespace, ownMountsVar)
 	}
 	if s.volume.on && s.volume.device.MiBps > 0 && os.Getenv(ownMountsVar) == "" {
 		return inNamespace(mountNamespace, ownMountsVar)
@@ -154,6 +161,9 @@ func compare(args []string) error {
 	}
 	if s.expansion {
 		return s.runExpansion(t, path)
+	}
+	if s.overload.on {
+		return s.runOverload(t, path, only)
 	}
 	if s.full.on {
 		return s.runFull(t, path, only)

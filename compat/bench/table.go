@@ -120,6 +120,11 @@ func (t *table) conditions() string {
 		fmt.Fprintf(&b, ".\n%s Sluice with its defaults and %q.\n", t.s.volume.disk(), t.s.with)
 		return b.String()
 	}
+	if t.s.overload.on {
+		fmt.Fprintf(&b, "; Kafka 4.4.0, not warmed up.\nEach broker has its own volume with XFS. All clients are franz-go. "+
+			"The loads are scaled by %g. Sluice with its defaults and %q.\n", t.s.overload.scale, t.s.with)
+		return b.String()
+	}
 	if t.s.full.on {
 		fmt.Fprintf(&b, "; Kafka 4.4.0.\n%s Sluice with its defaults and %q.\n", t.s.volume.disk(), t.s.with)
 		return b.String()
