@@ -70,14 +70,19 @@ func (b *Broker) produce(r *Request) {
 			rp.Default()
 			rp.Partition = t.Partitions[j].Partition
 			rp.BaseOffset, rp.LogAppendTime, rp.LogStartOffset = -1, -1, -1
+			records := t.Partitions[j].Records
+			var turn *engine.Turn
+			if err == nil {
+				turn = op.awaitTurn(topic, rp.Partition, len(records), now)
+			}
+			if turn.Waits() { // The topic may have been closed or changed meanwhile.
+				now = b.nowMs()
+				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13)
+			}
 			if err != nil {
+				turn.End(0)
 				op.refuse(rp, topic, err, nil)
 				continue
-			}
-			records := t.Partitions[j].Records
-			turn := op.awaitTurn(topic, rp.Partition, len(records), now)
-			if turn.Waits() {
-				now = b.nowMs()
 			}
 			turn.End(op.appendTo(rp, topic, records, now, req.TransactionID != nil))
 		}

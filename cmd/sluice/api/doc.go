@@ -17,6 +17,7 @@
 //	      - for a transaction to include a batch's partition (produce_txn.go);
 //	      - for a refresh of the schemas (produce_schema.go) and a share group's topics (filter_schema.go);
 //	      - for a guessed coordinator to take over, before a JoinGroup (refer_join.go);
+//	      - for the disk and the followers to have room for a batch (produce_admission.go);
 //	      - for memory, or a slot for work of which package memory or budget.go limits the amount.
 //	A4  Nothing keeps a request's memory after its answer, unless it was copied.
 //	A5  A connection's requests take effect in the order sent. The row says which may overlap.
