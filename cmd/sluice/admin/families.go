@@ -155,7 +155,7 @@ var brokerFamilies = []Family{
 	{"sluice_keyindex_memory_bytes", Gauge, "Memory of the key indexes of active segments; sluice.index.memory.bytes bounds it.", nil},
 	{"sluice_keyindex_segments_missing", Gauge, "Sealed segments whose key index (index.keys) is not built yet; lookups scan them.", nil},
 	{"sluice_fetch_sessions", Gauge, "Incremental fetch sessions kept (KIP-227).", nil},
-	{"sluice_produce_wait_seconds_total", Counter, "Time that produce requests have waited for this broker's `sync`, then for `replicas`, and for a `quota`.",
+	{"sluice_produce_wait_seconds_total", Counter, "Time that produce requests have waited for `admission`, for this broker's `sync`, then for `replicas`, and for a `quota`.",
 		[]string{"part"}},
 	{"sluice_log_sync_seconds", Summary, "Duration of commit rounds. Each round syncs the writes that arrived during the previous one.", nil},
 	{"sluice_deletions_total", Counter, "Deletions of segments, log starts, replicas, write-ahead log files and objects, by their reason.", []string{"reason"}},
