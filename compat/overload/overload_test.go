@@ -77,8 +77,8 @@ func TestBulkLoadDoesNotStallOthers(t *testing.T) {
 		brokers int
 		load    overload.Load
 	}{
-		"acks=0 on one broker":   {1, lasting(length, 1, 0, 1<<20)},
-		"acks=1":                 {3, lasting(length, 1, 1, 256<<10)},
+		"acks=0 on one broker":       {1, lasting(length, 1, 0, 1<<20)},
+		"acks=1":                     {3, lasting(length, 1, 1, 256<<10)},
 		"acks=all from many clients": {3, lasting(length, 40, -1, 64<<10)},
 	} {
 		t.Run(name, func(t *testing.T) {
