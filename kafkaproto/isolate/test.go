@@ -23,6 +23,8 @@ const (
 	finished = "the bubble has ended after "
 	// stalledAfter is the real time for which the bubble's clock may stand still.
 	stalledAfter = time.Minute
+	// stalledVar replaces stalledAfter for a run at idle priority, in which one step can wait for the CPU much longer.
+	stalledVar = "SLUICE_STALLED_AFTER"
 	// longest bounds a test, by the bubble's clock.
 	longest = time.Hour
 	tick    = 100 * time.Millisecond
@@ -131,8 +133,13 @@ func blockFinalizers() {
 // watch runs outside the bubble, and ends the process if the bubble's clock stops. It counts its own sleeps, so that a
 // suspended machine does not set it off.
 func watch(ticks *atomic.Int64) {
+	limit, err := time.ParseDuration(os.Getenv(stalledVar))
+	if err != nil {
+		limit = stalledAfter
+	}
+
 	last, still := int64(-1), time.Duration(0)
-	for still < stalledAfter {
+	for still < limit {
 		time.Sleep(time.Second)
 		if now := ticks.Load(); now != last {
 			last, still = now, 0
@@ -140,7 +147,7 @@ func watch(ticks *atomic.Int64) {
 			still += time.Second
 		}
 	}
-	abort(fmt.Sprint("the bubble's clock has stood still for ", stalledAfter, "; these goroutines hold it"))
+	abort(fmt.Sprint("the bubble's clock has stood still for ", limit, "; these goroutines hold it"))
 }
 
 // abort prints the goroutines that are not durably blocked, and ends the process.
