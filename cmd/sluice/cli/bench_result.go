@@ -16,7 +16,8 @@ func (b *benchRun) warn(e *env, r load.Result) {
 	switch {
 	case r.OldestOutstanding < benchStall:
 	case b.producer == nil:
-		e.warn("the run ended with up to %s unread, and a partition had returned none for %v; see: sluice cluster health",
+		e.warn("the run ended with up to %s unread, and a partition had returned none for %v; "+
+			"many partitions take turns, but if the topic has few, see: sluice cluster health",
 			count(r.Outstanding, "record"), age)
 	case r.OldestOutstanding >= max(benchStall+b.producer.linger, 2*r.P50): // A saturated run has old records throughout.
 		e.warn("the run ended with %s outstanding for up to %v, which the latencies leave out; see: sluice cluster health",

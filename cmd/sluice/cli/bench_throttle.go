@@ -10,8 +10,9 @@ import (
 // quotaWithin is the longest time between a broker's batch and a throttle time that the batch has caused.
 const quotaWithin = time.Second
 
-// throttleWatch records the latest end of a delay that a broker has imposed for a quota. A broker without a majority also
-// sends throttle times, and the client does not say in which response. So one counts only next to a batch of that broker.
+// throttleWatch records the latest end of a delay that a broker has imposed for a quota. A broker of release 0.9 without a
+// majority also sends throttle times, and the client does not say in which response. So one counts only next to a batch
+// of that broker.
 type throttleWatch struct {
 	mu      sync.Mutex
 	brokers map[int32]brokerActivity
