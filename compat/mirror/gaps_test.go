@@ -197,12 +197,14 @@ func TestMirrorKeepsAProtectedTopic(t *testing.T) {
 		s.awaitCopy(old, "orders")
 		s.Expect(5, "sluice.deletion.protection", "topic delete orders --yes")
 
-		old.Sluice("topic alter orders -c retention.ms=86400000 --yes")
+		old.Sluice("topic alter orders -c retention.ms=86400000 -c max.message.bytes=5000000 --yes")
 		s.Poll("the status to name the setting", func() bool {
 			return strings.Contains(s.Try("mirror status m").Stdout, "sluice.deletion.protection")
 		})
 		old.write(old.kafka, "orders", 0, 10)
 		s.awaitCopy(old, "orders")
+		s.Await("5000000", "config get topic orders max.message.bytes")
+		s.Expect(0, "604800000", "config get topic orders retention.ms")
 
 		s.Sluice("topic alter orders -c sluice.deletion.protection=false")
 		s.Await("86400000", "config get topic orders retention.ms")

@@ -101,7 +101,7 @@ func (e *execution) checkProtectedDefaults(r AlterResource, change brokerConfigR
 	}
 
 	for t := range e.image.Topics() {
-		if !e.protects(t) {
+		if t.Internal || !e.protects(t) { // A protected default must not freeze the settings of the coordinators' topics.
 			continue
 		}
 

@@ -147,6 +147,10 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 			return
 		}
 		overrides, unsupported := overridesFor(described.Configs, s.defaults, img.FeatureLevel())
+		var kept []string
+		if local := img.Topic(name); local != nil {
+			kept = keepProtected(s.r.o.Config.Layers(), local.Config, img.Mirrored(name), overrides)
+		}
 		var ofAuthor notes
 		author, create := s.jobs.ofTopic(img, name, overrides, &ofAuthor)
 		if !create {
@@ -165,6 +169,9 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 		*found = ofAuthor
 		if found.fail(gapTopics, name, "", err); len(unsupported) > 0 {
 			found.fail(gapTopicSettings, name, "", errors.New("unsupported settings are not copied: "+strings.Join(unsupported, ", ")))
+		}
+		if len(kept) > 0 {
+			found.fail(gapTopicSettings, name, "", protectedError(kept))
 		}
 	})...)
 }
