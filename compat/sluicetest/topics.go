@@ -62,7 +62,7 @@ func leadersAt(ctx context.Context, b *kgo.Broker, topic string) (leaders []int3
 			return nil, err
 		}
 		for _, p := range t.Partitions {
-			// During an election a broker names the likely winner, with an empty ISR.
+			// During an election a broker can name the likely winner, with an empty ISR.
 			if p.ErrorCode != 0 || !slices.Contains(p.ISR, p.Leader) {
 				return nil, fmt.Errorf("partition %d has no leader", p.Partition)
 			}

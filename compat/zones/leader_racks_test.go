@@ -66,7 +66,7 @@ func (s leaderSite) await(topic string, want map[int32]int) time.Duration {
 		all, err := s.partitions(topic)
 		got := make(map[int32]int)
 		for _, p := range all {
-			if len(p.ISR) > 0 { // during an election, Metadata names the likely winner without an ISR
+			if len(p.ISR) > 0 { // during an election, Metadata can name the likely winner without an ISR
 				got[p.Leader]++
 			}
 		}

@@ -21,6 +21,11 @@ const (
 	electionWithin = time.Second
 	// electionOver: who has not been asked for that long without a leader may be in another election.
 	electionOver = 10 * time.Second
+	// sameEpochWithin replaces electionWithin after such a gap if no later leader was seen. The partition has then most
+	// likely had none since, and a monitor would wait in vain at each request.
+	sameEpochWithin = 150 * time.Millisecond
+	// leaderlessKept is how long a partition is remembered after the last request for it.
+	leaderlessKept = 10 * time.Minute
 )
 
 // electionRoundTrips is what distance adds to a change of leader: the pre-vote, the vote and the first commit.
@@ -55,9 +60,12 @@ func (e *leaderless) young(now time.Time, id kafkaproto.PartitionID, epoch kafka
 	x, ok := e.seen[id]
 	if !ok || now.Sub(x.last) > electionOver {
 		x.since = now
+		if ok && epoch <= x.epoch {
+			x.since = now.Add(sameEpochWithin - electionWithin)
+		}
 		if now.Sub(e.tidy) > electionOver { // there may be thousands at once
 			e.tidy = now
-			maps.DeleteFunc(e.seen, func(_ kafkaproto.PartitionID, x seenSince) bool { return now.Sub(x.last) > electionOver })
+			maps.DeleteFunc(e.seen, func(_ kafkaproto.PartitionID, x seenSince) bool { return now.Sub(x.last) > leaderlessKept })
 		}
 	} else if epoch > x.epoch {
 		x.since = now

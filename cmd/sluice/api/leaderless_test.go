@@ -97,7 +97,8 @@ func TestElectionsInARow(t *testing.T) {
 	}{
 		{0, 0, true}, {900 * time.Millisecond, 0, true}, {200 * time.Millisecond, 0, false},
 		{600 * time.Millisecond, 1, true}, {1100 * time.Millisecond, 1, false}, {100 * time.Millisecond, 0, false},
-		{100 * time.Millisecond, 2, true}, {electionOver + 1, 2, true},
+		{100 * time.Millisecond, 2, true}, {electionOver + 1, 2, true}, {sameEpochWithin, 2, false},
+		{electionOver + 1, 3, true}, {900 * time.Millisecond, 3, true},
 	} {
 		at = at.Add(c.after)
 		if got := e.young(at, id, c.epoch, electionWithin); got != c.young {

@@ -20,6 +20,7 @@ type metadataOp struct {
 	req    *kmsg.MetadataRequest
 	failed map[string]error // the topics that could not be created
 
+	began   time.Duration // of the first pause, by the monotonic clock
 	waited  time.Duration
 	awaited []kafkaproto.PartitionID // A look checks only these, because a whole response can be large.
 	held    map[kafkaproto.PartitionID]bool
@@ -66,6 +67,10 @@ func (op *metadataOp) hold(resp *kmsg.MetadataResponse, d referral.Decision) {
 }
 
 func (op *metadataOp) pause() {
+	if op.waited == 0 {
+		op.began = op.r.broker.Clock.Steady()
+	}
+
 	pause := min(op.waited+electionLook, longestLook)
 	op.waited += pause
 	op.r.broker.Clock.AfterFunc(pause, op.look)
@@ -73,6 +78,8 @@ func (op *metadataOp) pause() {
 
 func (op *metadataOp) look() {
 	b := op.r.broker
+	op.waited = max(op.waited, b.Clock.Steady()-op.began) // On a busy machine, pauses last longer than planned.
+
 	for len(op.awaited) > 0 && (b.leads(op.awaited[0]) || !b.electing(op.awaited[0])) {
 		op.awaited = op.awaited[1:]
 	}

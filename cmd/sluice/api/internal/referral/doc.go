@@ -13,7 +13,8 @@
 //	N2  An entry without an error never has an epoch below that of a committed record, unless the broker is isolated or
 //	    the news of the election is still on its way. Java's consumer would discard the entry, and not ask again.
 //	N3  A broker that is not isolated waits or reports an error. It guesses only for a client that would fail otherwise,
-//	    and only after the wait.
+//	    and only after the wait. If a leader resigns while the request waits for others, the response is that of the
+//	    request's arrival.
 //
 // The package is pure: it has no clock, lock or socket. Times are those of clock.Clock.Steady.
 //

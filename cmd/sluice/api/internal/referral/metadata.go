@@ -131,7 +131,7 @@ func (m Metadata) substitute(e Entry) (Leader, bool) {
 	switch {
 	case m.leftMeanwhile(e):
 		return Leader{Node: e.Last.Node, Epoch: e.Last.Term}, true // It led when the request arrived.
-	case e.Named != NoNode || !e.Held || !m.Client.Is(NeedsGuess):
+	case e.Named != NoNode || (!e.Held && !e.Electing) || !m.Client.Is(NeedsGuess):
 		return Leader{}, false
 	}
 

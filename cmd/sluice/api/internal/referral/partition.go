@@ -106,7 +106,7 @@ func (p Partition) Likely() kafkaproto.NodeID {
 	}
 
 	nodes := p.successors(online)
-	next := slices.IndexFunc(nodes, func(n kafkaproto.NodeID) bool { return n != p.Last.Node })
+	next := slices.IndexFunc(nodes, func(n kafkaproto.NodeID) bool { return p.Last.Term == 0 || n != p.Last.Node })
 	return nodes[max(0, next)]
 }
 

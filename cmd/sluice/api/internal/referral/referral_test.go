@@ -120,6 +120,7 @@ func TestMetadataDuringAnElection(t *testing.T) {
 		{"down", entry(down, held), soon, "wait", "wait"},
 		{"down during the wait", entry(down), soon, "wait", "wait"},
 		{"down for too long", entry(down, held), time.Second, "respond", "2@-1"},
+		{"down as the wait ends", entry(down), time.Second, "respond", "2@-1"},
 		{"the next replica lags", entry(down, held, inSync(3, 1)), time.Second, "respond", "1@-1"},
 		{"without a leader for long", entry(down, stuck), 0, "respond", "respond"},
 		{"a minority", entry(down, minority), 0, "wait", "wait"},
@@ -138,6 +139,13 @@ func TestMetadataDuringAnElection(t *testing.T) {
 				t.Errorf("%s, version %d: got %s, want %s", c.name, version, got, want)
 			}
 		}
+	}
+}
+
+func TestBrokerZeroCanWinAFirstElection(t *testing.T) {
+	p := Partition{Replicas: []Replica{{Node: 0}, {Node: 1}, {Node: 2}}}
+	if got := p.Likely(); got != 0 {
+		t.Errorf("the likely winner is %d, want 0", got)
 	}
 }
 

@@ -249,7 +249,7 @@ func (v *View) merge() {
 		p := &v.Partitions[i]
 		p.state.CaughtUp = p.InSync
 		if leader := v.Broker(p.Leader); leader != nil {
-			// During an election Sluice names the likely winner, with an empty ISR.
+			// During an election Sluice before 0.10 names the likely winner, with an empty ISR.
 			running := leader.State == Up || leader.State == Fenced && leader.Problem == ""
 			p.leaderDown = !running || len(p.InSync) == 0
 			if state, ok := leader.replicas[p.Name]; ok {
