@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 const (
@@ -85,6 +86,34 @@ func TestErasureSearchesTheObjectsOfDeletedTopics(t *testing.T) {
 			r.Expect(6, `\(any\) +0 +objects of deleted topics.*needs Alter`, "topic erase people --check "+key)
 		}
 		r.Expect(0, "no value", "topic erase local ada --check")
+	})
+}
+
+// A backup can bring back the deleted topic, although its successor is not tiered.
+func TestErasureOfAnUntieredTopicWaitsForItsPredecessor(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, "sluice.remote.delete.delay.ms=20000", "sluice.wal.max.bytes=0",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+		r.Sluice("topic create people" + tieredErasure)
+		r.Sluice("produce people -K:", "ada:secret")
+		r.awaitPlan(map[string]int64{"people-0": 1})
+		id := r.partition("people").Topic.String()
+		r.Sluice("topic delete people --yes")
+		r.Sluice("topic create people local -p 1" + quickErasure + "3000")
+		r.Sluice("acl create --principal ANONYMOUS --operation describe --cluster")
+
+		// No backup has a name for these objects.
+		unknown := filepath.Join(r.dir, "topics", kafkaproto.TopicID{1}.String())
+		r.Must(os.CopyFS(unknown, os.DirFS(filepath.Join(r.dir, "topics", id))))
+
+		r.Expect(6, `\(any\) +0 +objects of deleted topics.*needs Alter`, checkAda)
+		r.Expect(0, "no value", "topic erase local ada --check")
+		r.Expect(0, "no value", checkAda+" --wait --timeout 110s")
+		for _, path := range r.objects(".data") {
+			if !strings.HasPrefix(path, unknown) {
+				t.Errorf("the check has passed, and the bucket has %s", path)
+			}
+		}
 	})
 }
 

@@ -113,9 +113,6 @@ func (p *page) term(partition int32) uint64 {
 
 // searchOwnerless covers the objects of deleted and unknown topic ids (E4). Their findings count for partition 0.
 func (p *page) searchOwnerless(ctx context.Context) error {
-	if !p.Administrator && !p.tiered() {
-		return nil
-	}
 	var objects []object
 	err := p.Objects.List(ctx, "topics/", func(item bucket.Item) error {
 		o, isData := parseObject(item)
@@ -135,7 +132,7 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 	names := backup.Names{Store: p.Objects, Image: p.env.Controller.Image(), Need: p.Need}
 	for _, o := range objects {
 		owner := names.Of(ctx, o.where.Topic, o.Modified)
-		if owner != "" && owner != p.topic.Name {
+		if !p.concerns(owner) {
 			continue
 		}
 
@@ -150,6 +147,15 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// concerns reports whether the objects of a former topic count for this search. Those without a name do not count against
+// an untiered topic if the caller cannot search them, because any stray object would fail that check.
+func (p *page) concerns(owner string) bool {
+	if owner == "" {
+		return p.Administrator || p.tiered()
+	}
+	return owner == p.topic.Name
 }
 
 func (p *page) searchOwnerlessObject(ctx context.Context, o object, owner string, goesSoon bool) {
