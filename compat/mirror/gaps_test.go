@@ -205,6 +205,7 @@ func TestMirrorKeepsAProtectedTopic(t *testing.T) {
 		s.awaitCopy(old, "orders")
 		s.Await("5000000", "config get topic orders max.message.bytes")
 		s.Expect(0, "604800000", "config get topic orders retention.ms")
+		s.Expect(4, "retention.ms; remove them on the source, or set sluice.deletion.protection=false", "mirror promote m --dry-run")
 
 		s.Sluice("topic alter orders -c sluice.deletion.protection=false")
 		s.Await("86400000", "config get topic orders retention.ms")

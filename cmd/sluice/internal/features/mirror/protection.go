@@ -40,6 +40,7 @@ func keepProtected(layers *config.Layers, local map[string]string, link *meta.Mi
 }
 
 func protectedError(kept []string) error {
-	return fmt.Errorf("settings that would delete more are not copied, because the topic has %s: %s",
+	return fmt.Errorf("settings that would delete more are not copied, because the topic has %[1]s: %[2]s; "+
+		"remove them on the source, or set %[1]s=false on the topic here",
 		config.ProtectionKey, strings.Join(kept, ", "))
 }
