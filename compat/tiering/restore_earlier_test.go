@@ -16,7 +16,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
-// advice matches what topic delete and topic trim say about a tiered topic: the deadline, and the time of a backup.
+// advice matches what a command that deletes records says about a tiered topic: the deadline, and the time of a backup.
 var advice = regexp.MustCompile(`copy the bucket's prefix before (\S+) and restore it with --backup (\S+);`)
 
 // mistake runs a command that deletes tiered records, and returns its advice.
@@ -128,6 +128,60 @@ func TestEarlierBackupUndoesDeletions(t *testing.T) {
 		check()
 		next.Expect(0, "^checked[^\n]*\n$", "remote verify")
 		next.Healthy()
+	})
+}
+
+func TestRelativeBackupTimeNeedsADryRun(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		old := start(t, 1, keepObjects, tieredByDefault)
+		old.Sluice("topic create orders -p 1")
+		old.Produce("orders", 0, 10)
+		old.awaitPlan(map[string]int64{"orders-0": 10})
+		time.Sleep(5 * time.Second)
+		old.Sluice("topic trim orders --to end --yes")
+		time.Sleep(8 * time.Second)
+		old.killAll()
+
+		next := startOn(t, 1, old.dir)
+		for _, relative := range []string{"now", "@-1m", "1h"} {
+			next.Expect(2, "needs --dry-run", "cluster restore --yes --backup="+relative)
+		}
+		next.Expect(0, `orders +0 +0 +10 `, "cluster restore --dry-run --backup=-10s")
+		refusal := next.Try("cluster restore --yes --backup=-10s").Stderr
+		_, absolute, found := strings.Cut(strings.TrimSpace(refusal), "use --backup ")
+		if !found {
+			t.Fatalf("the refusal names no time: %s", refusal)
+		}
+
+		for range 2 {
+			time.Sleep(10 * time.Second)
+			next.Expect(0, `orders +0 +0 +10 `, "cluster restore --yes --backup "+strings.Fields(absolute)[0])
+		}
+	})
+}
+
+func TestShorterRetentionGivesTheUndoAdvice(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		r.Sluice("topic create orders -p 1")
+		r.Sluice("topic create local -p 1 -c remote.storage.enable=false")
+		r.Produce("orders", 0, 10)
+		r.Produce("local", 0, 10)
+		for range 2 {
+			r.awaitPlan(map[string]int64{"orders-0": 10})
+		}
+		for _, line := range []string{
+			"topic alter local -c retention.ms=7 --yes", "topic alter orders -c retention.ms=7 --dry-run",
+			"topic alter orders -c retention.ms=30d",
+		} {
+			if result := r.Try(line); result.Err() != nil || strings.Contains(result.Stderr, "bucket's prefix") {
+				t.Errorf("%s: %v: %s", line, result.Err(), result.Stderr)
+			}
+		}
+
+		_, before := r.mistake("topic alter orders -c retention.ms=7 --yes")
+		r.Await(`orders +0 +10 +10 `, "cluster restore --dry-run")
+		r.Expect(0, `orders +0 +0 +10 `, "cluster restore --dry-run --backup "+before)
 	})
 }
 

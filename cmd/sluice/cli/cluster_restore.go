@@ -48,13 +48,13 @@ On a cluster that is in use, --dry-run is a drill: it shows what a restore of th
 	f := cmd.Flags()
 	yes := f.BoolP("yes", "y", false, "skip the confirmation prompt")
 	dryRun := f.Bool("dry-run", false, "show what would be restored, and change nothing")
-	f.StringVar(&backup, "backup", "", "use the backup with this number, or the last one until this time, such as -10m")
+	f.StringVar(&backup, "backup", "", "use the backup with this number, or the last one until this time; -10m needs --dry-run")
 	f.StringArrayVar(&req.Exclude, "exclude-topic", nil, "leave out this topic and its views; its objects stay in the bucket")
 	f.BoolVar(&req.AcceptLoss, "accept-loss", false, "continue although objects are missing, or belong to topics that the backup lacks")
 	cancel := f.Bool("cancel", false, "undo a restore that has not finished, so that another one can start")
 	outputFlag(cmd, &form, formTable)
 	cmd.RunE = func(*cobra.Command, []string) error {
-		choice, err := e.parseBackup(backup)
+		choice, err := e.parseBackup(backup, *dryRun)
 		if err != nil {
 			return err
 		}

@@ -165,8 +165,10 @@ letters or other readers, unless you pass --force. It keeps a dead-letter topic 
 				if ok, err := e.confirm("delete queue", []string{queueLossText(loss)}, yes, dryRun); !ok {
 					return err
 				}
+				advise := e.undoAdvice(c, loss.Tiered)
 				if err = e.timed(func(ctx context.Context) error { return queues.Delete(ctx, c.service(), args[0], force) }); err == nil {
 					e.say("deleted queue %s", args[0])
+					advise(loss.Tiered)
 				}
 				return err
 			})

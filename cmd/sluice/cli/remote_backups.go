@@ -78,18 +78,29 @@ type backupChoice struct {
 	timeMs int64
 }
 
-func (e *env) parseBackup(text string) (backupChoice, error) {
+// parseBackup accepts a time that counts from now only for a dry run. The repetition of an interrupted restore would
+// otherwise select a later backup.
+func (e *env) parseBackup(text string, dryRun bool) (backupChoice, error) {
 	if sequence, err := strconv.ParseInt(cmp.Or(text, "0"), 0, 64); err == nil {
 		return backupChoice{sequence: sequence}, nil
 	}
 
-	when := strings.TrimPrefix(text, "@")
-	ms, ok := ask.ParseTime(when, e.now(), e.now())
+	when, now := strings.TrimPrefix(text, "@"), e.now()
+	ms, ok := ask.ParseTime(when, now, now)
 	if !ok {
 		return backupChoice{}, usagef("invalid --backup %q: use a number from sluice remote backups, or a time such as "+
-			"2026-01-01T12:00:00Z or -10m", text)
+			"2026-01-01T12:00:00Z", text)
 	}
-	if ms > e.now().Add(time.Minute).UnixMilli() {
+
+	later := now.Add(time.Hour)
+	if moved, _ := ask.ParseTime(when, later, later); moved != ms {
+		if !dryRun {
+			return backupChoice{}, usagef("--backup %s needs --dry-run, because a repeated command would select a later "+
+				"backup; use --backup %s", text, backupTime(ms))
+		}
+		e.say("without --dry-run, use --backup %s", backupTime(ms))
+	}
+	if ms > now.Add(time.Minute).UnixMilli() {
 		e.warn("--backup %s is in the future, so it selects the newest backup", backupTime(ms))
 	}
 	return backupChoice{byTime: true, timeMs: ms}, nil

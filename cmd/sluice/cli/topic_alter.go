@@ -117,9 +117,12 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 	send := func(dryRun bool) error {
 		return e.timed(func(ctx context.Context) error { return settings.Alter(ctx, c.service(), r, changes, dryRun) })
 	}
-	var lost []string
+	var lost, tiered []string
 	_ = e.timed(func(ctx context.Context) error { // The change may be what repairs the cluster, so it does not depend on the check.
 		lost = loss.Estimate(ctx, c.service(), r, changes)
+		if len(lost) > 0 && !a.dryRun {
+			tiered = loss.Tiered(ctx, c.service(), r)
+		}
 		return nil
 	})
 	if len(lost) > 0 && !a.dryRun && !a.yes && e.interactive() {
@@ -131,6 +134,7 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 		}
 		lost = nil
 	}
+	advise := e.undoAdvice(c, tiered)
 	if err := send(a.dryRun); err != nil {
 		return err
 	}
@@ -146,6 +150,7 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 		verb = "would change"
 	}
 	e.say("%s %s of %s", verb, count(int64(len(changes)), "setting"), r)
+	advise(tiered)
 	for _, change := range changes {
 		switch {
 		case change.Value == nil || change.Op == kadm.DeleteConfig:

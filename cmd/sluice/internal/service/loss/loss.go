@@ -80,6 +80,24 @@ func Estimate(ctx context.Context, c *service.Client, r settings.Resource, ops [
 	return lost
 }
 
+// Tiered returns the name of a resource that is a tiered topic. It returns nothing if the settings cannot be read promptly.
+func Tiered(ctx context.Context, c *service.Client, r settings.Resource) []string {
+	kind, name, _ := r.Parts()
+	if kind != kmsg.ConfigResourceTypeTopic {
+		return nil
+	}
+
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	all, _ := settings.Describe(ctx, c, r)
+	for _, s := range all {
+		if s.Name == config.RemoteEnableKey && s.Value != nil && *s.Value == "true" {
+			return []string{name}
+		}
+	}
+	return nil
+}
+
 // judgeAll returns the risks of each topic on any broker, because every replica applies its own broker's defaults.
 func judgeAll(byBroker map[int32]stacks, judge func(int32, stack) []risk) map[string][]risk {
 	all := make(map[string][]risk)

@@ -31,6 +31,8 @@ type Loss struct {
 	Kept   []string `json:"kept_topics,omitempty"`
 	// Work names the unfinished records, pending dead letters and other readers, which only a forced deletion passes.
 	Work []string `json:"work,omitempty"`
+	// Tiered are the Topics that upload their records.
+	Tiered []string `json:"-"`
 	// Incomplete names the shards whose groups could not be checked, or is nil.
 	Incomplete error `json:"-"`
 
@@ -127,6 +129,9 @@ func (l *Loss) addReaders(ctx context.Context, c *service.Client, topic, own str
 	}
 	loss := losses[0]
 	l.Topics = append(l.Topics, topic)
+	if loss.Tiered() {
+		l.Tiered = append(l.Tiered, topic)
+	}
 	for _, group := range slices.Compact(slices.Sorted(slices.Values(append(ackedGroups(&loss.Detail), loss.ActiveGroups...)))) {
 		if group != own {
 			l.Work = append(l.Work, fmt.Sprintf("the group %q on topic %s", group, topic))
