@@ -22,11 +22,13 @@ func (e *env) remoteBackupsCommand() *cobra.Command {
 		Use:   "backups",
 		Short: "List the backups, and until when each can bring back all its records",
 		Long: `A backup is intact while the bucket has all records that it held. Retention, compaction and deletions remove their
-objects after sluice.remote.delete.delay.ms. INTACT-UNTIL is the earliest time for that; a stopped cluster deletes nothing.
-An incomplete backup still restores its settings and its other records. LACKING names up to ten affected topics.
+objects after sluice.remote.delete.delay.ms. INTACT-UNTIL is the earliest time for that; a stopped cluster
+deletes nothing. An incomplete backup still restores its settings and its other records. LACKING names up to ten
+affected topics.
 
 Pass a BACKUP or a TIME to "sluice cluster restore --backup". See "sluice docs backup-and-migration/backup".`,
 		Example: `  sluice remote backups
+  sluice remote backups -o name
   sluice remote backups -o json`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,

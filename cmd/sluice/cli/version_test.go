@@ -19,7 +19,7 @@ func TestVersion(t *testing.T) {
 	if err := json.Unmarshal([]byte(f.ok("", "version", "-o", "json")), &v); err != nil {
 		t.Fatal(err)
 	}
-	if v["disk_format"] != 10.0 || v["kafka_api_level"] != "4.4" || !strings.HasPrefix(v["go"].(string), "go1.") {
+	if v["disk_format"] != 11.0 || v["kafka_api_level"] != "4.4" || !strings.HasPrefix(v["go"].(string), "go1.") {
 		t.Errorf("version -o json: %v", v)
 	}
 }
