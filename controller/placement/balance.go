@@ -156,6 +156,10 @@ func (w *work) hopeless(from, to *node, m Measure, refused *Refused) bool {
 		refused.Worsens += len(from.on)
 		return true
 	}
+	if to.Saturated > 0 || from.spared() {
+		refused.Saturated += len(from.on)
+		return true
+	}
 
 	if from.exits == nil {
 		from.exits = make(map[string]bool)
@@ -302,6 +306,12 @@ func (w *work) racksAllow(p *part, from, to *node) bool {
 // as lie between. Nothing is copied. It makes a topic uneven only as a last resort, and never if it is patient.
 func (w *work) reorder(s spot, patient bool) bool {
 	over := s.n.load[Leaders] > w.mean[Leaders]
+	// An empty broker needs leaders, but no chain reaches it.
+	mayEnd := func(n *node) bool { return len(n.led)+len(n.followed) > 0 && w.helps(s.n, n, over) }
+	if !slices.ContainsFunc(w.nodes, mayEnd) {
+		return false
+	}
+
 	find := search{w: w, origin: s.n, away: over}
 	find.ends = func(at *stop) bool { return at.bound == nil && w.helps(s.n, at.n, over) }
 	find.prefer = func(a, b *stop) int { return cmp.Or(find.compareRoom(a, b), a.price.compare(&b.price)) }

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -41,6 +42,27 @@ func BenchmarkNext(b *testing.B) {
 	}{
 		{"even", func(*history) {}},
 		{"added", func(h *history) { h.addBrokers(3) }},
+		{"added-to-saturated", func(h *history) {
+			for i := range h.Brokers {
+				h.Brokers[i].Saturated = time.Minute
+			}
+			h.addBrokers(3)
+		}},
+		{"leader-racks", func(h *history) {
+			for i := range h.Brokers {
+				h.Brokers[i].Rack = fmt.Sprint("r", i%3)
+			}
+
+			size := len(h.Brokers) / 3
+			for i, p := range h.Partitions {
+				for rack, member := range []int{i % size, h.d.IntN(size), h.d.IntN(size)} {
+					p.Replicas[rack] = h.Brokers[3*member+rack].ID
+				}
+				h.Partitions[i].LeaderRacks = []string{"r0"}
+			}
+			h.Brokers = h.Brokers[:3*size]
+			h.assignment()
+		}},
 		{"drained", func(h *history) { h.Brokers[0].Draining = true }},
 		{"undrained", func(h *history) {
 			for i, p := range h.Partitions {

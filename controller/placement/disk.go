@@ -103,9 +103,11 @@ const saturationPatience = 30 * time.Minute
 
 // strainsDisk reports whether moving a replica would involve a saturated disk. The leader sends the copy.
 func (w *work) strainsDisk(p *part, from, to *node) bool {
-	spared := func(n *node) bool { return n != nil && n.Saturated > 0 && n.Saturated < saturationPatience }
-	return to.Saturated > 0 || spared(from) || spared(w.byID[p.Leader])
+	return to.Saturated > 0 || from.spared() || w.byID[p.Leader].spared()
 }
+
+// spared reports whether no copy for balance may leave the broker, which may be nil.
+func (n *node) spared() bool { return n != nil && n.Saturated > 0 && n.Saturated < saturationPatience }
 
 // accountMoves applies the reassignments under way to the disks. A broker that is being copied to sheds nothing for
 // that reason alone, because a part of the copy is counted twice.

@@ -106,6 +106,10 @@ func (w *work) hasSpaceToLead(p *part, n *node) bool {
 // replicas share a rack.
 func (w *work) gathering(p *part, eligible func(*part, *node) bool) (from kafkaproto.NodeID, to *node) {
 	reach := w.reach(p, p.Replicas)
+	if listed := len(p.LeaderRacks); listed > 0 && listed <= len(reach) && reach[listed-1] < listed {
+		return from, nil // Every listed rack has a replica.
+	}
+
 	best := reach
 	helps := func(n *node) bool {
 		rank := w.rank(p, n.ID)
@@ -201,24 +205,30 @@ func (w *work) shareOnce(step func(from, to *node) bool) bool {
 
 func (p *part) pinnedTo(n *node) bool { return p.pinned() && p.Replicas[0] == n.ID }
 
-// cheapestFirst lists the pinned partitions that a broker leads, by the price of handing them to another.
-func (w *work) cheapestFirst(from, to *node) []*part {
-	led := slices.DeleteFunc(slices.Clone(from.led), func(p *part) bool { return !p.pinned() || !p.still() })
+// cheapestFirst lists the eligible pinned partitions that a broker leads, by the price of handing them to another.
+func (w *work) cheapestFirst(from, to *node, eligible func(*part) bool) []*part {
+	var led []*part
+	for _, p := range from.led {
+		if p.pinned() && p.still() && eligible(p) {
+			led = append(led, p)
+		}
+	}
 	return byPrice(led, func(p *part) price { return w.leaderPrice(p, from, to) })
 }
 
 // passLeader makes an equally good replica the preferred leader of one partition.
 func (w *work) passLeader(from, to *node) bool {
-	for _, p := range w.cheapestFirst(from, to) {
-		if !slices.Contains(p.Replicas, to.ID) || w.rank(p, to.ID) != w.rank(p, from.ID) {
-			continue
-		}
-		if w.fitsReorders(1) {
-			w.put(p, ledBy(p.Replicas, to.ID), Move{Cause: CauseLeaderShare, Broker: from.ID})
-		}
-		return true
+	parts := w.cheapestFirst(from, to, func(p *part) bool {
+		return slices.Contains(p.Replicas, to.ID) && w.rank(p, to.ID) == w.rank(p, from.ID)
+	})
+	if len(parts) == 0 {
+		return false
 	}
-	return false
+
+	if w.fitsReorders(1) {
+		w.put(parts[0], ledBy(parts[0].Replicas, to.ID), Move{Cause: CauseLeaderShare, Broker: from.ID})
+	}
+	return true
 }
 
 // moveLeader moves one leading replica within its rack. It is needed where a partition has one replica in each rack. If the
@@ -235,11 +245,10 @@ func (w *work) moveLeader(from, to *node) bool {
 	})
 	slices.SortStableFunc(back, func(a, b *part) int { return cmp.Compare(a.Bytes, b.Bytes) })
 
-	for _, p := range w.cheapestFirst(from, to) {
-		if slices.Contains(p.Replicas, to.ID) || !to.holds(p, floor) || w.strainsDisk(p, from, to) {
-			continue
-		}
-
+	movable := func(p *part) bool {
+		return !slices.Contains(p.Replicas, to.ID) && to.holds(p, floor) && !w.strainsDisk(p, from, to)
+	}
+	for _, p := range w.cheapestFirst(from, to, movable) {
 		x, ok := w.harmless(exchange{from: from, to: to, p: p}, back)
 		if !ok {
 			continue

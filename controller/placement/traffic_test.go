@@ -189,3 +189,28 @@ func TestSaturatedDisks(t *testing.T) {
 	saturate(h, time.Minute, 1, 2, 3, 4)
 	checkEmpty(t, h.Cluster, 1)
 }
+
+// A plan holds up the controller's other work, so it must not try every exchange between brokers that can make none.
+func TestSaturatedDisksAreNotSearched(t *testing.T) {
+	const partitions = 600
+	h := newHistory(t, dice{}, 3, 0)
+	h.grow("a", partitions, 1, 100*mib, 0)
+	for i := range h.Brokers {
+		h.Brokers[i].Saturated = time.Minute
+	}
+	for _, p := range h.of("a") {
+		if p.Leader == 1 {
+			p.Bytes *= 2
+		}
+	}
+
+	plan := Next(h.Cluster, h.limits)
+	if len(plan.Moves) > 0 || !holds(plan, WhyNoMove) {
+		t.Fatalf("the plan is\n%s", tell(plan))
+	}
+	for _, held := range plan.Held {
+		if n := held.Refused.Saturated; n == 0 || n > 2*partitions {
+			t.Errorf("%s", held)
+		}
+	}
+}
