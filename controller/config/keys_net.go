@@ -195,8 +195,8 @@ var netKeys = []Key{
 	},
 	{
 		Name: "sluice.balancer.traffic.enable", Type: Bool, Default: "true", Ours: true,
-		Doc: "Whether the balancer also evens out the bytes per second that brokers serve and write. Set it alike on all " +
-			"brokers and controllers.",
+		Doc: "Whether the balancer also evens out the bytes per second that brokers serve and write, and delays " +
+			"copies to or from saturated disks. Set it alike on all brokers and controllers.",
 	},
 	{
 		Name: "sluice.balancer.traffic.window.ms", Type: Long, Default: "1800000", Ours: true, Valid: atLeast(30000),

@@ -44,8 +44,9 @@
 //	    disks and totals permit. After that, no broker writes, and then none serves, more than 1.2 times the mean of the
 //	    lasting rates. A move for one of these three leaves no broker further out of tolerance in a measure of L2, and
 //	    harms no earlier one of the three. So plans still end, and release 0.9, which knows only L2, finds nothing to undo.
-//	L8  A topic or the traffic causes a copy only if no change of leader helps, and an idle topic causes none. Nothing is
-//	    copied for balance to a saturated disk, nor from one until it has been saturated for saturationPatience.
+//	L8  A topic or the traffic causes a copy only if no change of leader helps and no earlier reassignment is under way.
+//	    An idle topic causes none. With a SmallRate, nothing is copied for balance to a saturated disk, nor from one until
+//	    it has been saturated for saturationPatience.
 //	L9  Of the moves that serve a purpose, the one with the lowest price is made: it keeps its topic spread, and
 //	    interrupts the least traffic.
 //

@@ -127,7 +127,8 @@ func (h Held) String() string {
 	case WhyTopic:
 		return h.unevenTopics()
 	case WhyNotLasting:
-		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but only a difference in the sustained rates causes a move"
+		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but only a difference in the sustained rates causes a move: " +
+			"the plan uses each partition's peak of the last day"
 	case WhyHotPartition:
 		return fmt.Sprintf("%s, and no move helps: partition %s-%d alone exceeds the mean; spread its records over more partitions",
 			uneven(h.Broker, h.Measure, h.Value, h.Mean), h.Topic, h.Partition)

@@ -48,7 +48,8 @@ type Limits struct {
 	Tolerance float64
 	// SmallBytes is a difference of stored bytes from the mean that is not worth a move.
 	SmallBytes int64
-	// SmallRate is a difference of bytes per second from the mean that is not worth a move. With 0, traffic causes none.
+	// SmallRate is a difference of bytes per second from the mean that is not worth a move. With 0, traffic causes none,
+	// and saturated disks delay none.
 	SmallRate float64
 	// Gradual limits the changes of the preferred leader that only spread a topic or the traffic. A thousandth of the
 	// partitions may change if that is more. With 0, neither topics nor traffic cause a move.

@@ -31,6 +31,7 @@ type trader struct {
 }
 
 // trade moves one of some replicas off a broker, alone or else for one in return. It reports whether it found a move.
+// The move waits for earlier reassignments, because their partitions may offer a cheaper way once they can change again.
 func (w *work) trade(from *node, parts []*part, benefit func(*exchange, load) float64, m Move, refused *Refused) bool {
 	t := trader{w: w, benefit: benefit, refused: refused}
 	for _, try := range []func(from, to *node, p *part){t.alone, t.inReturn} {
@@ -41,10 +42,14 @@ func (w *work) trade(from *node, parts []*part, benefit func(*exchange, load) fl
 				}
 			}
 		}
-		if t.best.p != nil {
-			w.carry(t.best, m)
-			return true
+		if t.best.p == nil {
+			continue
 		}
+
+		if w.allow(w.earlier == 0, w.moves) {
+			w.carry(t.best, m)
+		}
+		return true
 	}
 	return false
 }

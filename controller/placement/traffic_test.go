@@ -120,7 +120,7 @@ func TestTrafficThatMovesNothing(t *testing.T) {
 		says   string
 	}{
 		"a light cluster": {each(func(p *Partition) { p.sustain(0, p.Out/20) }), ""},
-		"a short job":     {each(func(p *Partition) { p.LastingOut = 0 }), "only a difference in the sustained rates"},
+		"a short job":     {each(func(p *Partition) { p.LastingOut = 0 }), "uses each partition's peak of the last day"},
 		"a past job":      {each(func(p *Partition) { p.Out = 0 }), ""},
 		"the rule is off": {func(h *history) { h.limits.SmallRate = 0 }, ""},
 		"one partition": {func(h *history) {
@@ -188,6 +188,12 @@ func TestSaturatedDisks(t *testing.T) {
 	h.Brokers[0].Draining = true
 	saturate(h, time.Minute, 1, 2, 3, 4)
 	checkEmpty(t, h.Cluster, 1)
+
+	h = added()
+	h.limits.SmallRate = 0
+	if plan := saturate(h, time.Minute, 1, 2, 3, 4); !holds(plan, WhyBalanced) || h.copies() == 0 {
+		t.Errorf("without the traffic rule: %d copies, and then\n%s", h.copies(), tell(plan))
+	}
 }
 
 // A plan holds up the controller's other work, so it must not try every exchange between brokers that can make none.

@@ -80,6 +80,7 @@ type work struct {
 	mean, hi, lo load
 	plan         Plan
 	moves        int // under way
+	earlier      int // of those, the ones that began before this plan
 	copying      int64
 	reorders     int
 	gradual      int  // reorders that count against Limits.Gradual
@@ -90,6 +91,9 @@ func newWork(c Cluster, l Limits) *work {
 	w := &work{limits: l, disks: compareDisks(c.Brokers), byID: make(map[kafkaproto.NodeID]*node)}
 	for _, b := range c.Brokers {
 		n := &node{Broker: b, rackOf: b.rack(), lost: b.Fenced && b.Away >= l.LostAfter}
+		if l.SmallRate <= 0 {
+			n.Saturated = 0
+		}
 		n.takes = !b.Fenced && !b.Draining && !b.Stopping && !b.Cordoned
 		if n.takes {
 			w.takers++
@@ -116,6 +120,7 @@ func newWork(c Cluster, l Limits) *work {
 			w.copying += int64(len(p.Adding)) * p.Bytes
 		}
 	}
+	w.earlier = w.moves
 	slices.SortFunc(w.parts, func(a, b *part) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID.Partition, b.ID.Partition))
 	})
