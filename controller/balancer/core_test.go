@@ -31,6 +31,7 @@ type world struct {
 
 	tick    time.Duration // between two steps
 	traffic bool
+	window  time.Duration
 	reading map[kafkaproto.PartitionID]int64 // bytes per second
 	served  map[kafkaproto.PartitionID]int64 // bytes so far
 }
@@ -57,6 +58,7 @@ func newWorld(t testing.TB, brokers int) *world {
 	w.start = w.now
 	w.tick = lookEvery
 	w.traffic = true
+	w.window = 30 * time.Minute
 	w.reading = map[kafkaproto.PartitionID]int64{}
 	w.served = map[kafkaproto.PartitionID]int64{}
 	w.do(meta.InitCluster{ClusterID: "4L6g3nShT-eMCtK--X86sw"})
@@ -220,7 +222,7 @@ func (w *world) decide() {
 		}
 		out := b.core.step(w.now, sight{image: w.image, active: id == w.active, up: w.up, leader: w.leader,
 			session: 9 * time.Second, lostAfter: 10 * time.Minute, balance: w.enabled, env: w.env,
-			traffic: w.traffic, window: 30 * time.Minute})
+			traffic: w.traffic, window: w.window})
 		for _, d := range out {
 			for _, text := range d.texts {
 				w.told = append(w.told, fmt.Sprintf("%s %s", w.now.Sub(w.start), text))

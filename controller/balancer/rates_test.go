@@ -64,6 +64,26 @@ func TestTrafficMustLast(t *testing.T) {
 	}
 }
 
+func TestLongerWindowIgnoresLongerJobs(t *testing.T) {
+	w := newWorld(t, 3)
+	w.tick = tellEvery
+	w.window = 6 * time.Hour
+	w.topic("t", 9, 3, mib)
+	hot := w.ledBy("t", 1)
+
+	w.read(hot, 30*mib)
+	moves := w.moved(3 * time.Hour)
+	w.read(hot, 0)
+	if moves = append(moves, w.moved(3*time.Hour)...); len(moves) > 0 {
+		t.Fatalf("a job of three hours causes %q", moves)
+	}
+
+	w.read(hot, 30*mib)
+	if len(w.moved(7*time.Hour)) == 0 {
+		t.Error("a difference that outlasts the window moves nothing")
+	}
+}
+
 // Two topics are busy at opposite times of the day, each on another broker at first, and a job runs every night.
 func TestDailyCycle(t *testing.T) {
 	w := newWorld(t, 3)
