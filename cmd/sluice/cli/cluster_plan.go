@@ -58,9 +58,10 @@ type spread struct {
 	Even  bool    `json:"even"` // within tolerance
 }
 
-// plan asks the balancer what it would do: the same that Sluice's controller runs by itself.
+// plan asks the balancer what it would do: the same that Sluice's controller runs by itself, but without waiting for
+// saturated disks.
 func (v *clusterView) plan(sizes reassign.Sizes, rates reassign.Rates) planPage {
-	p := pageOf(reassign.Next(v.View, sizes, rates, nil), sizes)
+	p := pageOf(reassign.Rebalance(v.View, sizes, rates), sizes)
 	p.Leaders = slices.DeleteFunc(v.toPreferred(), func(l leaderRow) bool {
 		return slices.ContainsFunc(p.Moves, func(m moveRow) bool { return l.id() == tp{m.Topic, m.Partition} })
 	})

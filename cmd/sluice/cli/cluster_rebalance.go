@@ -21,7 +21,8 @@ func (e *env) clusterRebalanceCommand() *cobra.Command {
 		Short: "Balance replicas, disk usage, leaders and traffic across brokers",
 		Long: `Sluice rebalances automatically unless sluice.balancer.enable is false. Use this command to see the plan, its
 reasons and each broker's traffic, or to rebalance an Apache Kafka cluster. Each run starts up to 20 partition
-reassignments; --wait repeats until no reassignment improves the balance. Topics stay available.`,
+reassignments; --wait repeats until no reassignment improves the balance. Topics stay available. Unlike the
+controller, this command does not wait for saturated disks.`,
 		Example: `  sluice cluster rebalance --dry-run
   sluice cluster rebalance --wait
   sluice cluster rebalance --dry-run -o json | jq '.moves[].why'`,

@@ -7,7 +7,7 @@ import (
 
 const balanceURL = "/brokers/balance"
 
-// balancePage shows what sluice cluster rebalance --dry-run prints. It does not refresh, because a plan is costly.
+// balancePage shows the controller's next plan. It does not refresh, because a plan is costly.
 func balancePage(r *request) (*page, error) {
 	p := &page{Title: "Brokers", Tabs: brokerTabs(r)}
 	v, err := reassign.Inspect(r.ctx, r.client)

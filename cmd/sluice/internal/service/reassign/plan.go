@@ -71,6 +71,9 @@ func Next(v *cluster.View, sizes Sizes, rates Rates, draining []int32) Plan {
 	limits.AwayUnknown = v.Balances // Only a running balancer could disagree about the order.
 	c := placementOf(v, sizes, draining)
 	rates.describe(&c, &limits)
+	if rates.known {
+		markAdding(v, &c)
+	}
 
 	next := placement.Next(c, limits)
 	plan := planOf(next, sizes)
@@ -89,6 +92,28 @@ func Next(v *cluster.View, sizes Sizes, rates Rates, draining []int32) Plan {
 		plan.Moves[i].Degraded = degraded[m.Name()] && len(m.Added()) == 0
 	}
 	return plan
+}
+
+// Rebalance returns the plan of an operator's command. Unlike the controller, it does not wait for saturated disks.
+func Rebalance(v *cluster.View, sizes Sizes, rates Rates) Plan {
+	unsaturated := rates
+	unsaturated.report.SaturatedMs = nil
+	plan := Next(v, sizes, unsaturated, nil)
+
+	if v.Balances && len(rates.report.SaturatedMs) > 0 && Next(v, sizes, rates, nil).copies() < plan.copies() {
+		plan.Held = append(plan.Held, `the controller delays copies to or from saturated disks, but "sluice cluster rebalance" does not`)
+	}
+	return plan
+}
+
+// copies counts the moves that add a replica.
+func (p Plan) copies() (n int) {
+	for _, m := range p.Moves {
+		if len(m.Added()) > 0 {
+			n++
+		}
+	}
+	return n
 }
 
 func planOf(next placement.Plan, sizes Sizes) Plan {
@@ -177,6 +202,16 @@ func placementOf(v *cluster.View, sizes Sizes, draining []int32) placement.Clust
 		})
 	}
 	return out
+}
+
+// markAdding names the replicas that are still being copied, as the controller does. The traffic omits them. A plan may
+// also redirect them, so a drain and a plan for Apache Kafka leave them unmarked.
+func markAdding(v *cluster.View, c *placement.Cluster) {
+	for i := range v.Partitions {
+		if p := &v.Partitions[i]; p.Moving() {
+			c.Partitions[i].Adding = convert[kafkaproto.NodeID](Move{From: p.Original(), To: p.Target()}.Added())
+		}
+	}
 }
 
 // loads returns the brokers with the replicas, bytes and preferred leaderships of each.
