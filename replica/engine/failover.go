@@ -106,6 +106,9 @@ func (p *Partition) SetFailover(f Failover) {
 // stepFailover advances the protocol. The caller holds mu and has given the group no input since the last flush.
 func (r *replicated) stepFailover(after *after) {
 	f := &r.failover
+	if f.pending { // also if a reassignment has removed the peer meanwhile
+		r.quiescence.prolong()
+	}
 	if f.Version == 0 && r.g.Excluded() == 0 {
 		return
 	}
