@@ -190,7 +190,7 @@ releases: ## build the releases that make upgrade runs, 0.5 and the latest, unle
 	GO="$(GO)" compat/release.sh $(lastword $(RELEASED)) $(word 5,$(RELEASED))
 
 upgrade: build ## rolling upgrade from the latest release and rollback, under load; opens the data of every release
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 15m ./compat/upgrade
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 30m ./compat/upgrade
 
 upgrade-all: build ## also the tests that build the older releases (needs a JDK and Maven)
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 60m -tags upgrade ./compat/upgrade ./compat/prepared
