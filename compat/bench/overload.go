@@ -171,10 +171,12 @@ func (r *overloadRun) besideApplication(ctx context.Context, topics overload.Top
 	}
 
 	app, err := overload.Start(ctx, r.seeds(), topics, fromClientHost)
-	defer app.Close()
 	if err != nil {
+		app.Close()
 		return err
 	}
+	defer app.Close()
+
 	before, err := overload.ReadEpochs(ctx, r.admin)
 	if err != nil {
 		return err

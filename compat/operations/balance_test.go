@@ -34,9 +34,12 @@ func (s *rig) awaitSpread(n int32, topics ...string) {
 	s.Eventually(func() error {
 		for _, topic := range topics {
 			led, err := s.leaders(c, topic)
+			if err != nil {
+				return err
+			}
 			for id := int32(1); id <= n; id++ {
-				if off := float64(len(led[id])) - 6/float64(n); err != nil || off < -1 || off > 1 {
-					return fmt.Errorf("the leaders of %s are %v, error %v", topic, led, err)
+				if off := float64(len(led[id])) - 6/float64(n); off < -1 || off > 1 {
+					return fmt.Errorf("the leaders of %s are %v", topic, led)
 				}
 			}
 		}
@@ -133,8 +136,11 @@ func TestTrafficMovesLeaders(t *testing.T) {
 		s.Sluice("config set broker --unset sluice.balancer.enable")
 		s.Eventually(func() error {
 			now, err := s.leaders(c, "busy")
-			if together := slices.Contains(now[1], led[1][0]) == slices.Contains(now[1], led[1][1]); err != nil || together {
-				return fmt.Errorf("the leaders are %v, error %v", now, err)
+			if err != nil {
+				return err
+			}
+			if slices.Contains(now[1], led[1][0]) == slices.Contains(now[1], led[1][1]) {
+				return fmt.Errorf("the leaders are %v", now)
 			}
 
 			m := plan.Moves[0]
