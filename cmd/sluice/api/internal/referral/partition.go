@@ -79,6 +79,11 @@ func (p Partition) successors(is func(Replica) bool) []kafkaproto.NodeID {
 			nodes = append(nodes, r.Node)
 		}
 	}
+
+	// An isolated leader drops its followers from the ISR one after the other, and they never learn of that.
+	if p.Isolated && p.Last.Node == p.Self {
+		return nodes
+	}
 	return slices.Collect(liveness.CampaignOrder(nodes, p.Last.InSync))
 }
 
