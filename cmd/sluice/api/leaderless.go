@@ -3,6 +3,7 @@ package api
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -41,6 +42,7 @@ func (b *Broker) atDistance(wait time.Duration) time.Duration {
 
 // leaderless notes since when partitions are seen without a leader.
 type leaderless struct {
+	used atomic.Bool // seen has entries. Metadata forgets each partition that has a leader, mostly without the lock.
 	mu   sync.Mutex
 	seen map[kafkaproto.PartitionID]seenSince
 	tidy time.Time // when those that are over were last taken out
@@ -49,40 +51,59 @@ type leaderless struct {
 type seenSince struct {
 	since, last time.Time
 	epoch       kafkaproto.LeaderEpoch // of the last leader that was known
+	resumed     bool                   // It was seen in this epoch before a gap in the requests.
 }
 
 // young takes note of a partition without a leader, and tells whether it may have one soon. epoch is that of
 // the last leader known: behind a later one it is another election, however soon after the one before, as when
 // brokers are restarted one after the other.
 func (e *leaderless) young(now time.Time, id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch, within time.Duration) bool {
+	return now.Sub(e.note(now, id, epoch).since) < within
+}
+
+// electing is young for a request that waits for the election, and is patient only once in an epoch.
+func (e *leaderless) electing(now time.Time, id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch, within time.Duration) bool {
+	x := e.note(now, id, epoch)
+	if x.resumed {
+		within -= electionWithin - sameEpochWithin
+	}
+	return now.Sub(x.since) < within
+}
+
+func (e *leaderless) note(now time.Time, id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch) seenSince {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	x, ok := e.seen[id]
 	if !ok || now.Sub(x.last) > electionOver {
 		x.since = now
-		if ok && epoch <= x.epoch {
-			x.since = now.Add(sameEpochWithin - electionWithin)
-		}
+		x.resumed = ok && epoch <= x.epoch && now.Sub(x.last) <= leaderlessKept
 		if now.Sub(e.tidy) > electionOver { // there may be thousands at once
 			e.tidy = now
 			maps.DeleteFunc(e.seen, func(_ kafkaproto.PartitionID, x seenSince) bool { return now.Sub(x.last) > leaderlessKept })
 		}
 	} else if epoch > x.epoch {
 		x.since = now
+		x.resumed = false
 	}
 	x.last, x.epoch = now, max(x.epoch, epoch)
 	if e.seen == nil {
 		e.seen = make(map[kafkaproto.PartitionID]seenSince)
 	}
 	e.seen[id] = x
-	return now.Sub(x.since) < within
+	e.used.Store(true)
+	return x
 }
 
 // forget makes the next call of young begin a new period.
 func (e *leaderless) forget(id kafkaproto.PartitionID) {
+	if !e.used.Load() {
+		return
+	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.seen, id)
+	e.used.Store(len(e.seen) > 0)
 }
 
 // electing tells whether another broker may lead a partition soon, and none is known to do so now. What is led here is
@@ -102,5 +123,5 @@ func (b *Broker) electing(id kafkaproto.PartitionID) bool {
 	if b.doubts(lead) {
 		return true // An election would begin only when it is down.
 	}
-	return b.leaderless.young(b.Clock.Now(), id, lead.Term, b.atDistance(electionWithin))
+	return b.leaderless.electing(b.Clock.Now(), id, lead.Term, b.atDistance(electionWithin))
 }

@@ -99,9 +99,11 @@ func TestElectionsInARow(t *testing.T) {
 		{600 * time.Millisecond, 1, true}, {1100 * time.Millisecond, 1, false}, {100 * time.Millisecond, 0, false},
 		{100 * time.Millisecond, 2, true}, {electionOver + 1, 2, true}, {sameEpochWithin, 2, false},
 		{electionOver + 1, 3, true}, {900 * time.Millisecond, 3, true},
+		{electionOver + 1, 3, true}, {100 * time.Millisecond, 4, true}, {900 * time.Millisecond, 4, true},
+		{leaderlessKept + 1, 4, true}, {900 * time.Millisecond, 4, true},
 	} {
 		at = at.Add(c.after)
-		if got := e.young(at, id, c.epoch, electionWithin); got != c.young {
+		if got := e.electing(at, id, c.epoch, electionWithin); got != c.young {
 			t.Errorf("after %s, epoch %d: %v", at.Sub(time.Unix(0, 0)), c.epoch, got)
 		}
 	}
@@ -118,6 +120,18 @@ func TestCutOffBrokerNamesNoLeader(t *testing.T) {
 	for name, want := range map[string]int32{"three": -1, "two": 7} {
 		if got := r.broker.partitionFacts(r.topic(name).PartitionID(0)).Likely(); int32(got) != want {
 			t.Errorf("%s: named the leader %d, want %d", name, got, want)
+		}
+	}
+}
+
+func TestFollowerKeepsItsPatienceAfterAGap(t *testing.T) {
+	var e leaderless
+	var id kafkaproto.PartitionID
+	at := time.Unix(0, 0)
+	for _, after := range []time.Duration{0, electionOver + 1, followerPatience - 1} {
+		at = at.Add(after)
+		if !e.young(at, id, 1, followerPatience) {
+			t.Errorf("the follower is outdated after %v", at.Sub(time.Unix(0, 0)))
 		}
 	}
 }

@@ -182,6 +182,7 @@ func (b *Broker) partitionState(t *meta.Topic, n int32) partitionState {
 		st.code = kerr.LeaderNotAvailable.Code
 		return st
 	}
+	b.leaderless.forget(id) // This broker may have missed a leader that kept its epoch.
 	st.leader, st.epoch = int32(lead.Node), int32(lead.Term)
 	if here != nil && here.Alone() {
 		st.isr = st.replicas
