@@ -12,11 +12,16 @@ import (
 // listings bounds the handlers whose response grows with the stored state. Its size is unknown until it is built, so
 // their number is bounded instead. Handlers that wait for a coordinator or the disk have slots of their own, so that
 // a failover does not delay Metadata.
-type listings struct{ immediate, waiting *memory.Share }
+type listings struct {
+	immediate, waiting *memory.Share
+	delayed            *memory.Share // the bytes of the Metadata requests that wait for a leader, without a slot
+}
 
 func newListings() listings {
 	n := min(max(memory.MaxDecoded()/(16<<20), 4), 64)
-	return listings{memory.NewSlots(n), memory.NewSlots(n)}
+	return listings{
+		immediate: memory.NewSlots(n), waiting: memory.NewSlots(n), delayed: memory.NewSlots(memory.MaxDecoded() / 4),
+	}
 }
 
 // slotsFor returns the slots that a request needs, or nil if its own size bounds its response.

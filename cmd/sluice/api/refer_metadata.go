@@ -9,10 +9,17 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // longestLook bounds the pause between two looks of a Metadata request, which doubles from electionLook.
 const longestLook = 4 * electionLook
+
+// The memory of a waiting request, beside its decoded body. It includes the stack with which it waits for a slot.
+const (
+	delayedBytes     = 8 << 10
+	delayedPartBytes = 96 // for each partition that it waits for
+)
 
 // metadataOp is a Metadata request whose topics have been created, and which may wait for leaders.
 type metadataOp struct {
@@ -24,6 +31,7 @@ type metadataOp struct {
 	waited  time.Duration
 	awaited []kafkaproto.PartitionID // A look checks only these, because a whole response can be large.
 	held    map[kafkaproto.PartitionID]bool
+	memory  memory.Reservation // of listings.delayed
 }
 
 func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed map[string]error) {
@@ -35,8 +43,17 @@ func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed ma
 func (op *metadataOp) decide() {
 	b := op.r.broker
 	resp := b.metadataAnswer(op.r, op.req, op.failed)
+	conn := &op.r.Info().activity.referral
+	facts := op.facts(resp)
 
-	switch d := op.r.Info().activity.referral.decide(op.facts(resp)); d.Action {
+	op.memory.Release()
+	d := conn.decide(facts)
+	if d.Action == referral.Wait && !op.reserve(len(op.held)+len(d.Held)) {
+		facts.Hurried = true
+		d = conn.decide(facts)
+	}
+
+	switch d.Action {
 	case referral.Close:
 		op.r.Close("")
 	case referral.Wait:
@@ -47,6 +64,18 @@ func (op *metadataOp) decide() {
 		b.tagReplicas(op.req, resp)
 		op.r.Respond(resp)
 	}
+}
+
+// reserve reports whether there is memory for a wait. A request with tagged fields still has its frame.
+func (op *metadataOp) reserve(partitions int) (ok bool) {
+	r := op.r
+	if !r.ParkFrame() {
+		return false
+	}
+
+	size := delayedBytes + min(int(r.cost), unreservedCost) + partitions*delayedPartBytes
+	op.memory, ok = r.broker.listings.delayed.TryReserveFor(r.Conn.Context(), size)
+	return ok
 }
 
 func (op *metadataOp) hold(resp *kmsg.MetadataResponse, d referral.Decision) {
@@ -77,6 +106,13 @@ func (op *metadataOp) pause() {
 }
 
 func (op *metadataOp) look() {
+	select {
+	case <-op.r.Conn.Context().Done(): // Err would close a connection whose writes with acks=0 are still unread.
+		op.abandon()
+		return
+	default:
+	}
+
 	b := op.r.broker
 	op.waited = max(op.waited, b.Clock.Steady()-op.began) // On a busy machine, pauses last longer than planned.
 
@@ -89,7 +125,26 @@ func (op *metadataOp) look() {
 		return
 	}
 	op.awaited = nil
+	op.decideInTurn()
+}
+
+// decideInTurn takes a slot again, because one election ends the waits of all requests at once. No holder of a slot blocks.
+func (op *metadataOp) decideInTurn() {
+	if b := op.r.broker; b.Scheduler == nil { // A simulation has one goroutine, which must not wait.
+		turn, err := b.listings.immediate.ReserveWithin(op.r.Conn.Context(), 1, 0)
+		if err != nil {
+			op.abandon()
+			return
+		}
+		defer turn.Release()
+	}
 	op.decide()
+}
+
+// abandon ends a request whose connection is gone.
+func (op *metadataOp) abandon() {
+	op.memory.Release()
+	op.r.Nothing()
 }
 
 // patience is zero once the listeners are closing, so that a waiting request does not delay a shutdown.

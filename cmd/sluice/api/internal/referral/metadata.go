@@ -18,6 +18,7 @@ type Metadata struct {
 	Now       time.Duration
 	Waited    time.Duration // since the first decision on this request
 	Patience  time.Duration // the longest wait for an election
+	Hurried   bool          // The broker has no memory for another waiting request.
 
 	CarriesRecords bool // The connection has carried Produce, Fetch or ShareFetch.
 	Referable      bool // The client can and may be sent to another broker.
@@ -95,6 +96,10 @@ func (m Metadata) Decide(c *Connection) Decision {
 
 // wait delays a response that lacks a leader which may be known soon. After an error, franz-go would ask again in 5 s.
 func (m Metadata) wait() (Decision, bool) {
+	if m.Hurried {
+		return Decision{}, false
+	}
+
 	d := Decision{Action: Wait}
 	for _, t := range m.Topics {
 		for _, e := range t.Entries {
