@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
@@ -41,6 +42,7 @@ func (b *Broker) fetch(r *Request) {
 	op.maxBytes = min(int(req.MaxBytes), cfg.FetchMaxBytes, maxFetchBytes)
 	op.minBytes = min(int(req.MinBytes), op.maxBytes) // more can never come
 	op.sentByRack = cfg.SelectByRack && req.Rack != "" && req.Rack == cfg.Rack
+	op.keepsReplica = cfg.SelectByRack && req.Rack != "" && r.referralClient().Is(referral.KeepsReplica)
 	if req.Rack != "" && req.Rack != cfg.Rack {
 		op.crossRack = b.crossRackCounter(cfg.Rack, req.Rack)
 		if cfg.SelectByRack {
@@ -106,6 +108,7 @@ type fetchOp struct {
 	minBytes, maxBytes int
 	overQuota          bool // the response has no records
 	sentByRack         bool // a leader may have sent the consumer to this broker
+	keepsReplica       bool // the consumer may stay at this broker after it has stopped
 	iso                engine.Isolation
 	near               []kafkaproto.NodeID // the brokers in the consumer's rack, where it is to be sent there
 	crossRack          *atomic.Int64       // counts the response, if the consumer is in another rack
@@ -310,6 +313,11 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 	}
 	if err := p.CheckEpoch(part.currentEpoch); err != nil {
 		return err
+	}
+	if leader, ok := op.leaderBeforeStop(t, p, part); ok {
+		res.preferred, res.committed = &leader, false
+		res.hw, res.lso, res.logStart = p.HighWatermark(), p.LastStable(), p.LogStart()
+		return nil
 	}
 	if op.exhaustsReplica(p, part) {
 		return errOutdatedReplica

@@ -63,6 +63,9 @@ func (op *fetchOp) unchanged(t *Topic, part *fetchPart) bool {
 	if p.Offline() != nil || op.exhaustsReplica(p, part) {
 		return false
 	}
+	if _, leaves := op.leaderBeforeStop(t, p, part); leaves {
+		return false
+	}
 
 	if part.currentEpoch != kafkaproto.NoEpoch && part.currentEpoch != p.LeaderEpoch() {
 		return false

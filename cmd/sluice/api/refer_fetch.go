@@ -27,6 +27,18 @@ func (b *Broker) stopping() bool {
 	return self != nil && self.Stopping
 }
 
+// leaderBeforeStop returns the leader as the preferred replica for a consumer that would not leave this follower once it
+// has stopped, or false. That includes a follower in another rack, to which an earlier stop has sent the consumer.
+func (op *fetchOp) leaderBeforeStop(t *Topic, p *engine.Partition, part *fetchPart) (kafkaproto.NodeID, bool) {
+	if !op.keepsReplica || t.views != nil || !op.b.stopping() {
+		return 0, false
+	}
+
+	facts := op.b.partitionFacts(p.ID())
+	leader, ok := facts.Preferred(part.currentEpoch)
+	return leader, ok && facts.Led
+}
+
 // judgementDue reports whether an evaluation judges its followers. That takes the leader table's lock for each of them, so
 // a busy consumer's fetches do it only now and then.
 func (op *fetchOp) judgementDue(final bool) bool {

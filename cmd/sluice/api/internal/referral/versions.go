@@ -19,6 +19,8 @@ const (
 	// revisesHint marks the versions whose clients recover from a wrong leader in a hint (KIP-951). librdkafka 2.6 uses
 	// the ones before. Neither it nor Java's share consumer accepts a second leader for one epoch.
 	revisesHint
+	// KeepsReplica marks the version of KafkaJS. It stays at its preferred replica for five minutes, even if that is down.
+	KeepsReplica
 )
 
 const newest = math.MaxInt16
@@ -36,6 +38,7 @@ var versions = []struct {
 	{kmsg.JoinGroup, 0, 5, NeedsGuess},
 	{kmsg.Produce, 0, 8, NeedsGuess},
 	{kmsg.Produce, 11, newest, revisesHint},
+	{kmsg.Fetch, 11, 11, KeepsReplica},
 	{kmsg.Fetch, 17, newest, revisesHint},
 }
 
