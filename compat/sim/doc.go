@@ -40,7 +40,7 @@
 //
 //	one-leader    a term has one leader
 //	second-leader no response names another broker for an epoch that may still be current (names.go)
-//	old-epoch     no entry has an epoch below that of a committed record of which its broker must know
+//	old-epoch     no entry or coordinator is older than a committed record of which its broker must know
 //	committed     records below a high watermark are the same on all brokers and never change; reads stop there
 //	matching      committed Raft entries with the same index are the same on all brokers
 //	watermark     a running broker's high watermark never decreases

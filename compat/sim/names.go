@@ -13,12 +13,16 @@ import (
 // the election or finds itself isolated.
 const newsTime = 1500 * time.Millisecond
 
+// guessTime is nearly the pause before an isolated broker's guess of a coordinator.
+const guessTime = 900 * time.Millisecond
+
 // names checks each leader and epoch that a response names.
 type names struct {
 	w       *World
 	claims  map[leaderKey][]kafkaproto.NodeID
 	commits map[kafkaproto.PartitionID][]firstCommit // by rising epoch
-	checked int
+	checked map[kmsg.Key]int                         // the named leaders, by request
+	key     kmsg.Key                                 // of the response that is being checked
 }
 
 // firstCommit is when a committed record of an epoch was first seen.
@@ -28,7 +32,10 @@ type firstCommit struct {
 }
 
 func newNames(w *World) *names {
-	return &names{w: w, claims: map[leaderKey][]kafkaproto.NodeID{}, commits: map[kafkaproto.PartitionID][]firstCommit{}}
+	return &names{
+		w: w, claims: map[leaderKey][]kafkaproto.NodeID{}, commits: map[kafkaproto.PartitionID][]firstCommit{},
+		checked: map[kmsg.Key]int{},
+	}
 }
 
 func (n *names) committed(id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch) {
@@ -46,8 +53,10 @@ func (n *names) led(node kafkaproto.NodeID, k leaderKey) {
 	}
 }
 
-// response checks what a broker has sent.
-func (n *names) response(from *Broker, resp kmsg.Response) {
+// response checks what a broker has sent, some time after the request.
+func (n *names) response(from *Broker, req kmsg.Request, resp kmsg.Response, after time.Duration) {
+	n.key = kmsg.Key(resp.Key())
+
 	switch resp := resp.(type) {
 	case *kmsg.MetadataResponse:
 		for _, t := range resp.Topics {
@@ -73,6 +82,20 @@ func (n *names) response(from *Broker, resp kmsg.Response) {
 				n.hint(from, n.storedAs(t.TopicID, &t.Topic, p.Partition), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
 			}
 		}
+	case *kmsg.ShareFetchResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				n.shareHint(from, n.storedAs(t.TopicID, nil, p.Partition), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
+			}
+		}
+	case *kmsg.ShareAcknowledgeResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				n.shareHint(from, n.storedAs(t.TopicID, nil, p.Partition), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
+			}
+		}
+	case *kmsg.FindCoordinatorResponse:
+		n.coordinators(from, req.(*kmsg.FindCoordinatorRequest), resp, after)
 	}
 }
 
@@ -109,8 +132,51 @@ func (n *names) hint(from *Broker, id kafkaproto.PartitionID, leader, epoch int3
 	}
 }
 
+// shareHint allows no presumed successor, because Java's share consumer never revises one. Zeros stand for no hint.
+func (n *names) shareHint(from *Broker, id kafkaproto.PartitionID, leader, epoch int32) {
+	if leader > 0 {
+		n.claim(from, leaderKey{id, kafkaproto.LeaderEpoch(epoch)}, kafkaproto.NodeID(leader))
+	}
+}
+
+// coordinators checks FindCoordinator. It has no epoch, so it cannot give one a second leader. But it must not be outdated:
+// unless its broker is isolated, it names a leader of an epoch that Metadata could name.
+func (n *names) coordinators(from *Broker, req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse, after time.Duration) {
+	mayGuess := req.Version <= 2 && after >= guessTime // The broker may have been isolated before that pause.
+	if mayGuess || !from.member.Quorum() {
+		return
+	}
+
+	all := resp.Coordinators
+	if req.Version < 4 {
+		all = []kmsg.FindCoordinatorResponseCoordinator{{NodeID: resp.NodeID, ErrorCode: resp.ErrorCode}}
+	}
+
+	id := n.storedAs(kafkaproto.TopicID{}, new(coordinatorTopics[req.CoordinatorType]), 0)
+	floor := n.floor(from, id)
+	for _, c := range all {
+		if c.ErrorCode != 0 {
+			continue
+		}
+
+		n.checked[n.key]++
+		if !n.ledSince(kafkaproto.NodeID(c.NodeID), id, floor) {
+			n.w.fail("old-epoch", "%s names coordinator %d, which has not led %s in epoch %d or later", from, c.NodeID, id, floor)
+		}
+	}
+}
+
+func (n *names) ledSince(node kafkaproto.NodeID, id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch) bool {
+	for k, leader := range n.w.check.leaders {
+		if k.id == id && k.epoch >= epoch && leader == node {
+			return true
+		}
+	}
+	return false
+}
+
 func (n *names) claim(from *Broker, k leaderKey, named kafkaproto.NodeID) {
-	n.checked++
+	n.checked[n.key]++
 	if !slices.Contains(n.claims[k], named) {
 		n.claims[k] = append(n.claims[k], named)
 	}

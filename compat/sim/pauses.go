@@ -110,6 +110,9 @@ func (c *newcomer) refresh(w *World) {
 	if c.p.client.pid != 0 && w.chance(200) { // At a follower, the response has a hint.
 		w.writeOnce(b, c.p, 1, func(error) {})
 	}
+	if w.chance(300) {
+		b.askForNames(c.p)
+	}
 }
 
 // admitNewcomers lets time pass, and returns the clients that have started in it.

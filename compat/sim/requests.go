@@ -150,6 +150,7 @@ func (b *Broker) request(req kmsg.Request, done func(kmsg.Response)) {
 		headerBytes++
 	}
 
+	sent := b.w.clock.Now()
 	produce, isProduce := req.(*kmsg.ProduceRequest)
 	frame := new(kmsg.RequestFormatter).AppendRequest(nil, req, 0)
 	b.front.submit(frame[sizeBytes:], isProduce && produce.TransactionID != nil, func(data []byte) {
@@ -161,7 +162,7 @@ func (b *Broker) request(req kmsg.Request, done func(kmsg.Response)) {
 		if err := resp.ReadFrom(data[sizeBytes+headerBytes:]); err != nil {
 			b.w.fail("protocol", "%s sends a malformed %T: %v", b, resp, err)
 		}
-		b.w.names.response(b, resp)
+		b.w.names.response(b, req, resp, b.w.clock.Now().Sub(sent))
 		done(resp)
 	})
 }

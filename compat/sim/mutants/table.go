@@ -44,6 +44,12 @@ func guessWhere(condition string) string {
 	if d, waits := m.wait(); waits {`
 }
 
+// guessInShareHint gives the epoch of a paused leader to its likely successor.
+const guessInShareHint = `if f := b.partitionFacts(b.storedAs(t.TopicID, p.Partition)); f.Doubted {
+		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = int32(f.Likely()), int32(f.Last.Term)
+	}
+	`
+
 // mutants are the bugs that a cluster's log must not have.
 var mutants = []mutant{
 	{"a bulk load is admitted at any rate", "replica/engine/writer.go",
@@ -242,6 +248,13 @@ var mutants = []mutant{
 		"	if d, waits := m.wait(); waits {", guessWhere("e.Last.Term == 0"), detector{simulator, "TestPauses", 0}},
 	{"referral: a hint names a follower for a paused leader", "cmd/sluice/api/internal/referral/hint.go",
 		"	ledHere := ", "	if p.Doubted {\nreturn Leader{p.Likely(), p.Last.Term}, true\n}\nledHere := ",
+		detector{simulator, "TestPauses", 0}},
+	{"referral: ShareFetch names a follower for a paused leader", "cmd/sluice/api/78_share_fetch.go",
+		"				if p.ErrorCode != 0 || ", guessInShareHint + "if p.ErrorCode != 0 || ", detector{simulator, "TestPauses", 0}},
+	{"referral: ShareAcknowledge names a follower for a paused leader", "cmd/sluice/api/79_share_acknowledge.go",
+		"p.Partition, p.ErrorCode)\n", "p.Partition, p.ErrorCode)\n" + guessInShareHint, detector{simulator, "TestPauses", 0}},
+	{"referral: FindCoordinator names a follower for a paused leader", "cmd/sluice/api/10_find_coordinator.go",
+		"	if !ok {\n", "	if !ok && r.Version > 2 {\nlead.Node, ok = b.partitionFacts(coordinatorPartition(t, id)).Likely(), true\n}\nif !ok {\n",
 		detector{simulator, "TestPauses", 0}},
 	{"referral: every client gets a guess after the wait", "cmd/sluice/api/internal/referral/metadata.go",
 		" || !m.Client.Is(NeedsGuess):", ":", direct("cmd/sluice/api/internal/referral", "TestMetadataDuringAnElection")},
