@@ -117,14 +117,19 @@ func (r *rig) measure(f fault, selected []app) map[app]outcome {
 	load, _ := os.ReadFile("/proc/loadavg") // It is only logged.
 	r.t.Logf("the fault began at %s and lasted %.0f s; load %s", from.Format(time.TimeOnly), time.Since(from).Seconds(), load)
 	if !r.isKafka {
-		r.checkRecovery(l, from)
+		r.checkRecovery(f, l, from)
 	}
 	return outcomes
 }
 
 // checkRecovery requires that every application works once the cluster is as it was before the fault began.
-func (r *rig) checkRecovery(l *ledger, began time.Time) {
-	r.eventually(r.preferredLeaders)
+func (r *rig) checkRecovery(f fault, l *ledger, began time.Time) {
+	r.eventually(func() error {
+		if f.needsDisk { // A broker stops after 20 s with a hung disk, and may still have been stopping at the end of the fault.
+			r.revive()
+		}
+		return r.preferredLeaders()
+	})
 
 	healthy := time.Now()
 	if err := until(healthy.Add(patience), func() error { return l.recovered(began, healthy) }); err != nil {
