@@ -262,7 +262,8 @@ func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
 	}
 }
 
-// permits reports whether an exchange is useful and harms no measure up to the last one. Otherwise it counts the reason.
+// permits reports whether an exchange is useful and harms neither a topic's leaders nor a measure up to the last one.
+// Otherwise it counts the reason.
 func (w *work) permits(x *exchange, v load, useful bool, last Measure, refused *Refused) bool {
 	floor := w.disks.floor(balanceAbove)
 	switch {
@@ -280,6 +281,8 @@ func (w *work) permits(x *exchange, v load, useful bool, last Measure, refused *
 		refused.LeaderRack++
 	case w.strainsDisk(x.p, x.from, x.to) || (x.q != nil && w.strainsDisk(x.q, x.to, x.from)):
 		refused.Saturated++
+	case x.leaderHarm() > 0:
+		refused.Topic++
 	default:
 		return true
 	}

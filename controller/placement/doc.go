@@ -41,8 +41,9 @@
 //	    count in the measure Leaders. Its leaders are evened out last, between equally good brokers, by moves that
 //	    worsen no measure. So the racks and the balance never undo each other.
 //	L7  No broker leads more than one partition above or below its even share of a topic, as far as the replicas, racks,
-//	    disks and totals permit. After that, no broker writes, and then none serves, more than 1.2 times the mean of the
-//	    lasting rates. A move for one of these three leaves no broker further out of tolerance in a measure of L2, and
+//	    disks and totals permit. No copy for a measure of L2 makes the leaders of a topic less even.
+//	    After that, no broker writes, and then none serves, more than 1.2 times the mean of the lasting rates.
+//	    A move for one of these three leaves no broker further out of tolerance in a measure of L2, and
 //	    harms no earlier one of the three. So plans still end, and release 0.9, which knows only L2, finds nothing to undo.
 //	L8  A topic or the traffic causes a copy only if no change of leader helps and no earlier reassignment is under way.
 //	    An idle topic causes none. With a SmallRate, nothing is copied for balance to a saturated disk, nor from one until

@@ -128,7 +128,7 @@ func (h Held) String() string {
 		return h.unevenTopics()
 	case WhyNotLasting:
 		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but only a difference in the sustained rates causes a move: " +
-			"the plan uses each partition's peak of the last day"
+			"the plan uses each partition's peak of the last day that outlasted sluice.balancer.traffic.window.ms"
 	case WhyHotPartition:
 		return fmt.Sprintf("%s, and no move helps: partition %s-%d alone exceeds the mean; spread its records over more partitions",
 			uneven(h.Broker, h.Measure, h.Value, h.Mean), h.Topic, h.Partition)
@@ -161,6 +161,7 @@ func (r Refused) String() string {
 	}
 	add(r.TooBig, "would not improve the balance")
 	add(r.Worsens, "would unbalance another measure")
+	add(r.Topic, "would unbalance a topic's leaders")
 	add(r.Racks, "would put replicas in the same rack")
 	add(r.LeaderRack, "would leave the rack that sluice.leader.racks prefers")
 	add(r.Space, "would leave too little disk space")

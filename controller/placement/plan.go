@@ -27,7 +27,7 @@ type Partition struct {
 
 	Bytes   int64   // of one replica
 	In, Out float64 // bytes per second written, and read by consumers
-	// LastingIn and LastingOut are the highest rates that the partition has sustained for many minutes in the last day.
+	// LastingIn and LastingOut are the highest rates that the partition has sustained for a long time in the last day.
 	// A daily cycle does not change them, and a short job does not count.
 	LastingIn, LastingOut float64
 
@@ -177,6 +177,8 @@ type Refused struct {
 	LeaderRack int
 	// Saturated counts the moves that would copy to or from a saturated disk.
 	Saturated int
+	// Topic counts the moves that would make the leaders of a topic uneven.
+	Topic int
 }
 
 // Evenness is how a measure is spread over the brokers that keep data.

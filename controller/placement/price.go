@@ -72,10 +72,9 @@ func (w *work) disturbance(m Measure, from, to *node, rate float64) float64 {
 // copyPrice is the price of an exchange that evens out a measure, and moves the load v.
 func (w *work) copyPrice(x *exchange, v load, m Measure) price {
 	harm, lean := x.replicaSpread()
-	leaders := x.leaderHarm()
-	harms := oneIf(harm > 0) + oneIf(leaders > 0) + oneIf(w.overloads(x, v, lastingWritten))
+	harms := oneIf(harm > 0) + oneIf(w.overloads(x, v, lastingWritten))
 	// A topic whose leaders a copy does not spread now may have no replicas for that later.
-	spreads := -float64(oneIf(leaders < 0))
+	spreads := -float64(oneIf(x.leaderHarm() < 0))
 
 	disturbance := w.disturbance(Written, x.from, x.to, x.p.In)
 	if x.q != nil {

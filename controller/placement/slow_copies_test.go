@@ -41,10 +41,13 @@ func (h *history) settleSlowly() {
 	h.t.Fatalf("the plans do not end")
 }
 
-// Some more copies remain, because the totals choose only among the partitions that are not moving.
+// The totals choose only among the partitions that are not moving, so slow copies make them take more small ones. That
+// leaves a few more copies for traffic, but must not cost more bytes.
 func TestSlowCopiesCauseFewMore(t *testing.T) {
-	// copies counts those for topics and traffic after three brokers have joined.
-	copies := func(settle func(*history)) (n int) {
+	type cost struct{ bytes, copies, refining int64 }
+
+	// join sums the moves after three brokers have joined.
+	join := func(settle func(*history)) (c cost) {
 		for seed := range 30 {
 			h := newHistory(t, dice{rand.New(rand.NewPCG(uint64(seed), 9))}, 3+seed%3, 0)
 			for range 8 {
@@ -53,18 +56,20 @@ func TestSlowCopiesCauseFewMore(t *testing.T) {
 			h.settle()
 			h.addBrokers(3)
 
-			h.moves = nil
+			h.moves, h.copied = nil, 0
 			settle(h)
+			c.bytes += h.copied
+			c.copies += int64(h.copies())
 			h.moves = slices.DeleteFunc(h.moves, func(m Move) bool { return m.Cause != CauseTopic && m.Cause != CauseTraffic })
-			n += h.copies()
+			c.refining += int64(h.copies())
 		}
-		return n
+		return c
 	}
 
-	instant, slow := copies(func(h *history) { h.settle() }), copies((*history).settleSlowly)
-	t.Logf("%d instant copies, %d slow ones", instant, slow)
-	if slow > 3*instant {
-		t.Error("slow copies cause over three times as many")
+	instant, slow := join(func(h *history) { h.settle() }), join((*history).settleSlowly)
+	t.Logf("instant copies cost %+v, and slow ones %+v", instant, slow)
+	if slow.bytes > instant.bytes || slow.copies > instant.copies*11/10 || slow.refining > 3*instant.refining {
+		t.Error("slow copies cost too much more")
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -21,15 +22,17 @@ func TestTopicsStaySpread(t *testing.T) {
 
 		for range 4 {
 			event := h.happen(replication, 0)
+			wasUneven := slices.DeleteFunc(h.names(), func(topic string) bool { return slices.Max(h.leaders(topic)) <= h.most(topic) })
 			plan := h.settle()
 			for _, topic := range h.names() {
-				checked += oneIf(plain)
+				checked++
 				if slices.Max(h.leaders(topic)) <= h.most(topic) {
 					continue
 				}
 
-				uneven += oneIf(plain)
-				if !holds(plan, WhyTopic) || (plain && h.spreadable(topic)) {
+				uneven++
+				harmed := event != "a drain" && event != "a loss" && !slices.Contains(wasUneven, topic)
+				if !holds(plan, WhyTopic) || harmed || (plain && h.spreadable(topic)) {
 					t.Fatalf("seed %d: after %s the leaders of %s are %v:\n%s", seed, event, topic, h.leaders(topic), tell(plan))
 				}
 			}
@@ -42,7 +45,7 @@ func TestTopicsStaySpread(t *testing.T) {
 
 	// The copies that are made anyway must nearly always leave replicas that permit even leaders.
 	t.Logf("%d of %d topics could not be spread without a copy", uneven, checked)
-	if uneven > checked/25 {
+	if uneven > checked/50 {
 		t.Fail()
 	}
 }
@@ -147,6 +150,21 @@ func apart(t *testing.T) *history {
 		p.Leader += 3
 	}
 	return h
+}
+
+// The only way to even out the bytes is to take most of events off the broker that has archive.
+func TestBytesDoNotLumpATopic(t *testing.T) {
+	h := newHistory(t, dice{}, 3, 0)
+	h.grow("events", 12, 1, 1024*mib, 0)
+	h.grow("empty", 12, 1, 0, 0)
+	h.grow("archive", 1, 1, 6*1024*mib, 0)
+
+	plan := h.settle()
+	h.requireLeaders("events", 3, 5)
+	h.requireLeaders("empty", 3, 5)
+	if !strings.Contains(tell(plan), "would unbalance a topic's leaders") {
+		t.Errorf("the plan is\n%s", tell(plan))
+	}
 }
 
 func TestOnlyABusyTopicIsCopied(t *testing.T) {

@@ -101,7 +101,7 @@ func (t *trader) weigh(x exchange) {
 	if !t.w.permits(&x, v, benefit > 0, Leaders, t.refused) {
 		return
 	}
-	if x.leaderHarm() > 0 || !t.w.keepsLeaders(&x) {
+	if !t.w.keepsLeaders(&x) {
 		t.refused.Worsens++
 		return
 	}
