@@ -21,8 +21,8 @@
 //	K4  What is drained or lost is made anew first; while a broker is away that may come back, nothing is
 //	    moved to be more even.
 //	K5  Left alone it ends, and is quiet then (placement L2, L4).
-//	K6  Only a rate that was sustained for the whole window counts as lasting, and it then counts for a day. So neither a
-//	    short job nor the time of day changes what a plan aims at. A new active controller begins without lasting rates.
+//	K6  Only a rate that was sustained for longer than the window counts as lasting, and it then counts for a day. So neither a
+//	    nightly job nor the time of day changes what a plan aims at. A new active controller begins without lasting rates.
 //
 // Pure parts: core with planner, loads, rates, teller. Their driver, Balancer, runs on every broker, so that each
 // one that becomes the active controller knows since when others are away.

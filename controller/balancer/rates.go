@@ -12,8 +12,11 @@ import (
 const (
 	// smoothing is the time constant of the current rates.
 	smoothing = 20 * time.Second
-	// slots divide the window. A rate is sustained if the mean of each slot reaches it.
+	// slots divide the window. A rate is sustained if the mean of each slot in a span reaches it.
 	slots = 6
+	// span is one slot more than a job that is shorter than the window can touch. A part of a slot would suffice for a
+	// fast job.
+	span = slots + 2
 	// A sustained rate is remembered for at least eras-1 times era, which is a day.
 	eras = 4
 	era  = 8 * time.Hour
@@ -25,7 +28,7 @@ const (
 type series struct {
 	now   float32
 	sum   float32 // bytes in the open slot
-	means [slots]float32
+	means [span]float32
 	peaks [eras]float32 // the highest sustained rate of each era
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -42,6 +43,7 @@ func (w *world) moved(d time.Duration) []string {
 func TestTrafficMustLast(t *testing.T) {
 	for _, enabled := range []bool{true, false} {
 		w := newWorld(t, 3)
+		w.tick = tellEvery
 		w.traffic = enabled
 		w.topic("t", 9, 3, mib)
 		hot := w.ledBy("t", 1)
@@ -56,7 +58,7 @@ func TestTrafficMustLast(t *testing.T) {
 		}
 
 		w.read(hot, 30*mib)
-		w.moved(36 * time.Minute)
+		w.moved(46 * time.Minute)
 		still := slices.DeleteFunc(w.ledBy("t", 1), func(id kafkaproto.PartitionID) bool { return !slices.Contains(hot, id) })
 		if want := map[bool]int{true: 1, false: 3}[enabled]; len(still) != want {
 			t.Errorf("with the rule %t, broker 1 leads %d busy partitions", enabled, len(still))
@@ -64,30 +66,64 @@ func TestTrafficMustLast(t *testing.T) {
 	}
 }
 
-func TestLongerWindowIgnoresLongerJobs(t *testing.T) {
-	w := newWorld(t, 3)
-	w.tick = tellEvery
-	w.window = 6 * time.Hour
-	w.topic("t", 9, 3, mib)
-	hot := w.ledBy("t", 1)
-
-	w.read(hot, 30*mib)
-	moves := w.moved(3 * time.Hour)
-	w.read(hot, 0)
-	if moves = append(moves, w.moved(3*time.Hour)...); len(moves) > 0 {
-		t.Fatalf("a job of three hours causes %q", moves)
+// No job that is shorter than the window counts, however fast it is and whenever it begins.
+func TestJobWithinTheWindowIsNotLasting(t *testing.T) {
+	const window = 10 * time.Minute
+	id := kafkaproto.PartitionID{Topic: kafkaproto.TopicID{1}}
+	lasting := func(begin, length time.Duration) float32 {
+		var r rates
+		r.watch(id, Load{In: 1})
+		for at := time.Duration(0); at < 4*window; at += tellEvery {
+			v := Load{In: 1}
+			if at >= begin && at < begin+length {
+				v.Out = 1024 * mib
+			}
+			r.sample(time.Unix(1e9, 0).Add(at), window, map[kafkaproto.PartitionID]Load{id: v})
+		}
+		return r.of[id].out.lasting()
 	}
 
-	w.read(hot, 30*mib)
-	if len(w.moved(7*time.Hour)) == 0 {
+	for begin := time.Duration(0); begin < window; begin += tellEvery {
+		if got := lasting(begin, window); got > 0 {
+			t.Errorf("a job from %s on sustains %.0f bytes per second", begin, got)
+		}
+		if got := lasting(begin, window*3/2); got < 1000*mib {
+			t.Errorf("a steady load from %s on sustains only %.0f bytes per second", begin, got)
+		}
+	}
+}
+
+// defaultWorld has three brokers, the default window and few steps.
+func defaultWorld(t *testing.T) *world {
+	w := newWorld(t, 3)
+	w.tick = tellEvery
+	w.window = config.NewResolver(w.env.Static).Broker().Balancer.TrafficWindow
+	return w
+}
+
+// The job's peak must not hide a later difference either.
+func TestNightlyJobMovesNothing(t *testing.T) {
+	w := defaultWorld(t)
+	w.topic("job", 9, 3, mib)
+	w.topic("steady", 9, 3, mib)
+	job := slices.Concat(w.ledBy("job", 2), w.ledBy("job", 3))
+
+	w.read(job, 500*mib)
+	moves := w.moved(4*time.Hour - time.Minute)
+	w.read(job, 0)
+	if moves = append(moves, w.moved(time.Hour)...); len(moves) > 0 {
+		t.Fatalf("a job of four hours causes %q", moves)
+	}
+
+	w.read(w.ledBy("steady", 1), 30*mib)
+	if len(w.moved(6*time.Hour)) == 0 {
 		t.Error("a difference that outlasts the window moves nothing")
 	}
 }
 
 // Two topics are busy at opposite times of the day, each on another broker at first, and a job runs every night.
 func TestDailyCycle(t *testing.T) {
-	w := newWorld(t, 3)
-	w.tick = tellEvery
+	w := defaultWorld(t)
 	for _, name := range []string{"day", "night", "job"} {
 		w.topic(name, 9, 3, mib)
 	}
@@ -101,7 +137,7 @@ func TestDailyCycle(t *testing.T) {
 			w.read(day, 20*mib*(1+sun))
 			w.read(night, 20*mib*(1-sun))
 			w.read(job, 0)
-			if at == 20*time.Hour {
+			if at >= 19*time.Hour && at < 22*time.Hour {
 				w.read(job, 200*mib)
 			}
 			moves = append(moves, w.moved(step)...)

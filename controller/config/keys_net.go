@@ -199,9 +199,9 @@ var netKeys = []Key{
 			"copies to or from saturated disks. Set it alike on all brokers and controllers.",
 	},
 	{
-		Name: "sluice.balancer.traffic.window.ms", Type: Long, Default: "1800000", Ours: true, Valid: atLeast(30000),
-		Doc: "How long a partition must sustain a rate before that can cause a move. Raise it above the duration of your " +
-			"batch jobs, alike on all brokers and controllers.",
+		Name: "sluice.balancer.traffic.window.ms", Type: Long, Default: "14400000", Ours: true, Valid: atLeast(30000),
+		Doc: "Traffic that ends within this time, such as a nightly job, causes no move. A steady rate counts in full after " +
+			"1.5 times as long. Lower it for a quicker response, alike on all brokers and controllers.",
 	},
 	{
 		Name: DrainKey, Type: Bool, Default: "false", Ours: true, Update: PerBroker,
