@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
@@ -36,7 +37,7 @@ func (l *listings) slotsFor(body kmsg.Request) *memory.Share {
 		*kmsg.DescribeTransactionsRequest, *kmsg.DescribeProducersRequest, *kmsg.DescribeLogDirsRequest:
 		return l.waiting
 	case *kmsg.DescribeClusterRequest:
-		if asksForHealth(req) {
+		if asksForHealth(req) || ext.Traffic.Has(&req.UnknownTags) {
 			return l.waiting
 		}
 	case *kmsg.OffsetFetchRequest:
