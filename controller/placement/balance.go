@@ -11,6 +11,8 @@ type exchange struct {
 	from, to *node
 	p, q     *part
 	price    price
+	// awaited means that the plan waits for p if it is moving. Idle replicas are copied at once, and would take its place.
+	awaited bool
 }
 
 func (x *exchange) bytes() int64 {
@@ -99,6 +101,8 @@ func (w *work) even(s spot, refused *Refused) bool {
 	type finder func(from, to *node, r rule, best *exchange, refused *Refused)
 	under := s.n.load[s.m] < w.mean[s.m]
 	others := w.partners(s, under)
+	// A broker that gave more than its surplus would get it back when the saturated one may give.
+	postponed := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.takes && n.spared() && n.load[s.m] > w.hi[s.m] })
 	for _, strict := range []bool{true, false} {
 		*refused = Refused{}
 		for _, find := range []finder{w.lone, w.pair} {
@@ -107,6 +111,9 @@ func (w *work) even(s spot, refused *Refused) bool {
 				from, to := s.n, other
 				if under {
 					from, to = other, s.n
+				}
+				if postponed && from.load[s.m] <= w.mean[s.m] {
+					continue
 				}
 				if w.hopeless(from, to, s.m, refused) {
 					continue
@@ -175,13 +182,13 @@ func (w *work) hopeless(from, to *node, m Measure, refused *Refused) bool {
 	return !open
 }
 
-// carry puts an exchange into the plan; where the limits have no room it only says so.
+// carry puts an exchange into the plan; where the limits have no room, or its partition is still moving, it only says so.
 func (w *work) carry(x exchange, m Move) {
 	moves := 1
 	if x.q != nil {
 		moves = 2
 	}
-	if !w.fits(moves, x.bytes()) {
+	if !w.allow(x.p.still(), w.moves) || !w.fits(moves, x.bytes()) {
 		return // w.limited ends the search
 	}
 	w.put(x.p, replaced(x.p.Replicas, x.from.ID, x.to.ID), m)
@@ -257,6 +264,7 @@ func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
 		x.price = w.copyPrice(&x, v, r.Measure)
 	}
 
+	x.awaited = r.Measure == Replicas && x.p.Leader >= 0 && x.sharesWrites()
 	if (best.p == nil || x.price.compare(&best.price) < 0) && w.permits(&x, v, lowers, last, refused) {
 		*best = x
 	}
@@ -267,7 +275,7 @@ func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
 func (w *work) permits(x *exchange, v load, useful bool, last Measure, refused *Refused) bool {
 	floor := w.disks.floor(balanceAbove)
 	switch {
-	case !x.p.still() || x.q != nil && !x.q.still():
+	case (!x.p.still() && !x.awaited) || (x.q != nil && !x.q.still()):
 		refused.Busy++
 	case !x.to.holds(x.p, floor) || x.q != nil && !x.from.holds(x.q, floor):
 		refused.Space++

@@ -49,7 +49,8 @@
 //	    An idle topic causes none. With a SmallRate, nothing is copied for balance to a saturated disk, nor from one until
 //	    it has been saturated for saturationPatience.
 //	L9  Of the moves that serve a purpose, the one with the lowest price is made: it keeps its topic spread, and
-//	    interrupts the least traffic.
+//	    interrupts the least traffic. When replicas are evened out, the topics with the most writes reach their shares
+//	    first, and the others wait for them.
 //
 // This package starts no goroutine.
 package placement

@@ -9,7 +9,7 @@ import (
 const idleRate = 1 << 20
 
 // price orders the moves that all serve a purpose. An earlier element counts before a later one, and less is better.
-type price [7]float64
+type price [8]float64
 
 func (a *price) compare(b *price) int {
 	for at := range a {
@@ -92,7 +92,23 @@ func (w *work) copyPrice(x *exchange, v load, m Measure) price {
 	// A move that helps both of its brokers saves another.
 	helped := oneIf(x.from.load[m] > w.hi[m]) + oneIf(x.from.load[m] > w.mean[m]) +
 		oneIf(x.to.load[m] < w.lo[m]) + oneIf(x.to.load[m] < w.mean[m])
-	return price{float64(harms), spreads, float64(-helped), -lean, disturbance, -gain, float64(x.bytes())}
+	// The totals end at their tolerance, so the topics that come last stay the least even.
+	turn := 2
+	if m == Replicas && x.sharesWrites() {
+		turn = oneIf(!x.p.still())
+	}
+	return price{float64(harms), spreads, float64(-helped), float64(turn), -lean, disturbance, -gain, float64(x.bytes())}
+}
+
+// sharesWrites reports whether the move of one replica brings both brokers closer to their share of a hot topic.
+func (x *exchange) sharesWrites() bool {
+	t := x.p.topic
+	if !t.hot || x.q != nil {
+		return false
+	}
+
+	source, destination := float64(t.on(x.from).replicas), float64(t.on(x.to).replicas)
+	return source > t.replicas.share && destination < t.replicas.share && source-destination > 1
 }
 
 // overloads reports whether an exchange takes a broker over the tolerance of a traffic measure, or further over it.

@@ -1,9 +1,11 @@
 package placement
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -70,6 +72,53 @@ func TestSlowCopiesCauseFewMore(t *testing.T) {
 	t.Logf("instant copies cost %+v, and slow ones %+v", instant, slow)
 	if slow.bytes > instant.bytes || slow.copies > instant.copies*11/10 || slow.refining > 3*instant.refining {
 		t.Error("slow copies cost too much more")
+	}
+}
+
+// Idle replicas are copied at once, and must not fill the added brokers while those of the busy topic are under way.
+func TestSlowCopiesShareTheBusyTopic(t *testing.T) {
+	for _, busy := range []string{"audit", "views"} {
+		for _, bytes := range []int64{0, 200 * mib, 1024 * mib} {
+			h := fixedCluster(t, 3, "audit", "billing", "orders", "views")
+			h.limits.SmallBytes = math.MaxInt64
+			for _, p := range h.of(busy) {
+				p.In, p.Bytes = mib, bytes
+			}
+
+			h.addBrokers(3)
+			h.settleSlowly()
+			for _, b := range Next(h.Cluster, h.limits).Traffic {
+				if b.Written != 6*mib {
+					t.Errorf("%s has partitions of %d bytes: %+v", busy, bytes, b)
+				}
+			}
+			for _, topic := range h.names() {
+				h.requireLeaders(topic, 1, 3)
+			}
+		}
+	}
+}
+
+func TestSaturatedSourceCausesNoMoreCopies(t *testing.T) {
+	h := fixedCluster(t, 3, "audit", "billing", "orders", "views")
+	h.settle()
+	for i, p := range h.Partitions { // A leader sends the copy, so the saturated broker must lead nothing.
+		if p.Replicas[0] == 1 {
+			h.Partitions[i].Replicas = ledBy(p.Replicas, p.Replicas[1])
+		}
+	}
+	h.assignment()
+	h.addBrokers(3)
+	h.limits.Reorders = 0
+
+	h.Brokers[0].Saturated = time.Minute
+	h.settle()
+	h.Brokers[0].Saturated = 0
+	h.settle()
+	for _, m := range h.moves {
+		if slices.ContainsFunc(m.To, func(id kafkaproto.NodeID) bool { return id <= 3 && !slices.Contains(m.From, id) }) {
+			t.Errorf("an old broker gets a replica: %s", m)
+		}
 	}
 }
 

@@ -18,7 +18,8 @@ type topic struct {
 
 	// These are set by shareTopics.
 	replicas, leaders band
-	rank              int // of the brokers that share the leaders
+	rank              int  // of the brokers that share the leaders
+	hot               bool // its partitions are written faster than the mean
 }
 
 // holding is what one broker has of a topic.
@@ -139,7 +140,22 @@ func (w *work) shareTopics() {
 		}
 		t.replicas = bandOf(replicas, w.takers)
 		t.leaders = bandOf(leaders, leading)
+		t.hot = w.hot(t)
 	}
+}
+
+// hot reports whether a topic's writes matter, and are above the mean for its number of partitions.
+func (w *work) hot(t *topic) bool {
+	var sum load
+	for _, p := range t.parts {
+		sum[Written] += p.In
+		sum[lastingWritten] += p.LastingIn
+	}
+
+	above := func(m Measure) bool {
+		return sum[m] >= idleRate && sum[m]/float64(len(t.parts)) > (1+trafficMargin)*w.mean[m]/w.mean[Replicas]
+	}
+	return w.limits.SmallRate > 0 && (above(Written) || above(lastingWritten))
 }
 
 // bestRank returns the best rank among the brokers that take replicas, and how many have it.
