@@ -246,6 +246,17 @@ func (w *work) pair(from, to *node, r rule, best *exchange, refused *Refused) {
 		for _, q := range back[max(0, at-near):min(len(back), at+near)] {
 			w.weigh(exchange{from: from, to: to, p: p, q: q}, r, best, refused)
 		}
+		if refused.Topic == 0 || p.Replicas[0] != from.ID {
+			continue
+		}
+
+		// Two leaders of one topic can always change places.
+		own := p.topic.within(to.led)
+		for _, q := range own[:min(len(own), 2*near)] {
+			if q.still() && !slices.Contains(q.Replicas, from.ID) {
+				w.weigh(exchange{from: from, to: to, p: p, q: q}, r, best, refused)
+			}
+		}
 	}
 }
 
