@@ -37,6 +37,9 @@ func (s *rig) awaitSpread(n int32, topics ...string) {
 			if err != nil {
 				return err
 			}
+			if len(led) != int(n) {
+				return fmt.Errorf("the leaders of %s are %v, want them on %d brokers", topic, led, n)
+			}
 			for id := int32(1); id <= n; id++ {
 				if off := float64(len(led[id])) - 6/float64(n); off < -1 || off > 1 {
 					return fmt.Errorf("the leaders of %s are %v", topic, led)
