@@ -20,6 +20,7 @@ type action struct {
 var onlineActions = []action{
 	{"move", (*world).move},
 	{"drain", (*world).drain},
+	{"lump leaders and rebalance", (*world).rebalance},
 	{"trim", (*world).trim},
 	{"restart", (*world).restart},
 	{"kill a broker", (*world).kill},
@@ -71,6 +72,32 @@ func (w *world) drain() {
 	w.do(fmt.Sprint("cluster drain --wait ", broker))
 	w.do("config set broker sluice.balancer.enable=false")
 	w.do(fmt.Sprint("cluster undrain ", broker))
+}
+
+// rebalance gives the partitions of each topic the same three replicas, and requires that a rebalance parts their leaders.
+func (w *world) rebalance() {
+	lumped := slices.DeleteFunc(slices.Clone(w.topics), func(t topic) bool {
+		return t.replicas < 3 || t.settings[config.LeaderRacksKey] != unset
+	})
+	for _, t := range lumped {
+		to := commas(w.brokers()[:t.replicas])
+		for p := range partitionCount {
+			w.do(fmt.Sprintf("partition move %s/%d --to %s", t.name, p, to))
+		}
+	}
+	w.do("cluster rebalance --wait")
+
+	admin := kadm.NewClient(w.Connect())
+	defer admin.Close()
+	for _, t := range lumped {
+		w.Eventually(func() error {
+			topics, err := admin.ListTopics(w.T.Context(), t.name)
+			if all := topics[t.name].Partitions; err == nil && all[0].Leader == all[1].Leader {
+				return fmt.Errorf("broker %d leads all of %s", all[0].Leader, t.name)
+			}
+			return err
+		})
+	}
 }
 
 // trim deletes records of a partition of each topic. The offset may lie inside a batch or a transaction.
