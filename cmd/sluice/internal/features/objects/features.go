@@ -2,12 +2,14 @@ package objects
 
 import (
 	"context"
+	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
@@ -41,6 +43,7 @@ func startUploads(env *host.Env) host.Part {
 		Store: s.guard, Owned: s.guard.Owned, Reader: s.Reader, Confirmer: s.confirmer, Refresh: ctl.Refresh,
 		Level:    func() feature.Level { return ctl.Image().FeatureLevel() },
 		KeepFrom: func(id kafkaproto.PartitionID) kafkaproto.Offset { return s.Backups.Load().KeepFrom(ctl.Image(), id) },
+		Aged:     func(id kafkaproto.PartitionID) tiering.Aged { return s.Backups.Load().AgedPartition(ctl.Image(), id) },
 	}
 	if s.guard != nil {
 		o.Random = env.Random
@@ -52,6 +55,7 @@ func startUploads(env *host.Env) host.Part {
 				img := ctl.Image()
 				return !img.Restoring() && img.LastBackup().Version > version
 			},
+			Aged: func(p meta.Purge) (time.Time, bool) { return s.Backups.Load().AgedPurge(ctl.Image(), p) },
 		}))
 	}
 	uploader := tiering.New(o)

@@ -7,6 +7,7 @@
 //	                    undoes later deletions          earlier.go, join.go, patch.go
 //	group coordinator   reads and writes positions      groups.go
 //	every broker        seeds its replicas              seeder.go
+//	                    reads the aged backup           aged.go
 //	any broker          serves the request              request.go, access.go, list.go
 //
 // The metadata holds the state of a restore, so a new controller continues it and the client may disconnect.
@@ -35,7 +36,9 @@
 //	R14 The order and the ages of backups come from their sequences, which no wall clock moves after a cluster's first backup.
 //	R15 A backup that the operator names gets back the records that were deleted since, from older manifests and their
 //	    objects. The plan lists the offsets that no object has. It reads nothing else, so an erased value stays erased.
+//	R16 The aged backup is one of the cluster's own, and by the sequences it was complete a whole delete delay ago. What
+//	    it shows as deleted has therefore waited for that delay, whichever nodes have restarted since.
 //
-// A broker runs one loop for the controller's work, and a few tasks while it seeds. The simulator writes backups, but
-// runs no restore.
+// A broker runs one loop for the controller's work, one for the aged backup, and a few tasks while it seeds. The
+// simulator writes backups, but runs no restore.
 package backup

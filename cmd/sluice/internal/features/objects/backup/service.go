@@ -53,6 +53,8 @@ type Service struct {
 	seeder   *seeder
 	released releasedStarts
 	settler  settler // of the writer
+	aged     agedReader
+	sighting atomic.Pointer[sighting]
 	// interrupt ends the running step of a restore.
 	interrupt atomic.Pointer[context.CancelFunc]
 	// planning limits the plans for clients to one at a time, because each holds a whole backup.
@@ -75,6 +77,9 @@ func New(o Options) *Service {
 	s := &Service{o: o}
 	s.seeder, s.writer, s.restorer = &seeder{s: s}, &writer{s: s}, &restorer{s: s}
 	s.wake = o.Tasks.Loop(s.step)
+	s.aged.s = s
+	s.aged.searchAt.Store(int64(o.Clock.Steady()))
+	s.aged.wake = o.Tasks.Loop(s.aged.step)
 	return s
 }
 
@@ -111,6 +116,9 @@ func (s *Service) Failure() (text string, since time.Duration) {
 func (s *Service) imageChanged(old, img *meta.Image) {
 	s.seeder.start(img)
 	s.released.imageChanged(old, img)
+	if seen := s.sighting.Load(); seen == nil || seen.backup != img.LastBackup() {
+		s.sighting.Store(&sighting{backup: img.LastBackup(), at: s.o.Clock.Steady()})
+	}
 	if was, is := old.Restore(), img.Restore(); was != is {
 		if interrupt := s.interrupt.Load(); interrupt != nil && was != nil && is != nil && is.Cancelling && !was.Cancelling {
 			(*interrupt)()

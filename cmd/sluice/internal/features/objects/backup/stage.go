@@ -22,9 +22,8 @@ import (
 // staged under a key that no leader or plan reads, and published as the last step of the restore (R11).
 
 const (
-	stagedSuffix = ".staged"
-	// firstRewritten is the lowest counter in the names that a restore or a recovery writes.
-	firstRewritten = 1 << 32
+	stagedSuffix   = ".staged"
+	firstRewritten = tiering.FirstRewritten
 	stageWorkers   = 8
 )
 

@@ -130,6 +130,12 @@ func (w *writer) write(ctx context.Context) error {
 	return nil
 }
 
+// sighting is when this node first saw a backup in the metadata, by the monotonic clock.
+type sighting struct {
+	backup meta.Backup
+	at     time.Duration
+}
+
 // nextSequence advances by the milliseconds of the monotonic clock, so that the difference of two sequences is a lower bound of
 // the time between their backups (R14). Only a cluster's first backup starts from the wall clock.
 func (w *writer) nextSequence(img *meta.Image, own catalog, now time.Duration) int64 {
@@ -140,10 +146,14 @@ func (w *writer) nextSequence(img *meta.Image, own catalog, now time.Duration) i
 	if len(own) > 0 {
 		last = max(last, own[len(own)-1].sequence)
 	}
-	if w.sequence == 0 {
-		return last + 1
+
+	if w.sequence != 0 {
+		return max(last+1, w.sequence+now.Milliseconds()-w.schedule.at.Milliseconds())
 	}
-	return max(last+1, w.sequence+now.Milliseconds()-w.schedule.at.Milliseconds())
+	if seen := w.s.sighting.Load(); seen != nil && seen.backup == img.LastBackup() && seen.backup.Sequence != 0 {
+		return max(last+1, seen.backup.Sequence+(now-seen.at).Milliseconds())
+	}
+	return last + 1
 }
 
 // startSeries commits the series before its first backup, so that a cluster never has two.

@@ -39,6 +39,7 @@ type cluster struct {
 	image    atomic.Pointer[meta.Image]
 	active   atomic.Int32
 	backedUp atomic.Int64
+	agedAt   atomic.Pointer[time.Time]
 	nodes    []*Service
 	// intervals are the owner intervals of the nodes, if not the default.
 	intervals []time.Duration
@@ -88,6 +89,12 @@ func (c *cluster) start(store bucket.Store) *cluster {
 			Submit:   func(cmd meta.Command, reply func(meta.Result, error)) { <-started; reply(c.do(cmd)) },
 			Active:   func() bool { return c.active.Load() == i },
 			BackedUp: func(version int64) bool { return c.backedUp.Load() > version },
+			Aged: func(meta.Purge) (time.Time, bool) {
+				if at := c.agedAt.Load(); at != nil {
+					return *at, true
+				}
+				return time.Time{}, false
+			},
 		}))
 	}
 	c.t.Cleanup(c.stop)
@@ -349,5 +356,30 @@ func TestPurge(t *testing.T) {
 		}
 		store.SetObject(prefix["deleted"]+"late", []byte("x"))
 		want(secondPassAfter+2*interval, "a day later", 0, 0)
+	})
+}
+
+// After a recovery of the metadata, a backup from before the topic's creation can have a later version.
+func TestPurgeByAgedBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &remotetest.Bucket{}
+		c := newCluster(t).start(store)
+		c.must(meta.RegisterBroker{ID: 1, Directory: "d", Features: []meta.FeatureRange{
+			{Name: feature.Name, Min: 1, Max: 6}, {Name: "metadata.version", Min: 1, Max: 99}, {Name: "transaction.version", Max: 9},
+		}})
+		beforeCreation := time.Now()
+		c.after(5*time.Second, Owned)
+		c.must(meta.CreateTopics{Topics: []meta.NewTopic{{Name: "t", Partitions: 1, Replication: 1}}})
+		store.SetObject(bucket.Partition{Topic: c.image.Load().Topic("t").ID}.Prefix()+"a", []byte("x"))
+		c.must(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "t"}}})
+		c.backedUp.Store(c.image.Load().Version())
+
+		for wantObjects, agedAt := range slices.Backward([]time.Time{time.Now().Add(time.Second), beforeCreation}) {
+			c.agedAt.Store(&agedAt)
+			c.after(2*interval, Owned)
+			if got := store.Keys("topics/"); len(got) != wantObjects {
+				t.Fatalf("with a backup of %v, the bucket has %v", agedAt, got)
+			}
+		}
 	})
 }

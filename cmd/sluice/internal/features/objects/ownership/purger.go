@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -27,7 +28,8 @@ const (
 	listTimeout = 10 * time.Minute
 )
 
-// purger deletes the objects of deleted topics (O5). A new controller begins each delay again.
+// purger deletes the objects of deleted topics (O5). It times each delay from when it first saw the purge, and relies
+// on the age of a backup for the time before that.
 type purger struct {
 	o     *Options
 	guard *Guard
@@ -51,8 +53,9 @@ func (p *purger) round(ctx context.Context) time.Duration {
 	}
 	var c meta.ChangeRemote
 	for _, purge := range p.due() {
-		deleted, err := p.purge(ctx, purge.Topic)
+		deleted, err := p.purge(ctx, purge)
 		switch {
+		case errors.Is(err, errTooRecent):
 		case err == nil && deleted > 0 && purge.PurgedMs == 0:
 			p.o.Logger.Info("purged the objects of a deleted topic", "topic_id", purge.Topic.String(), "objects", deleted)
 			c.Purged = append(c.Purged, purge.Topic)
@@ -77,8 +80,18 @@ func (p *purger) round(ctx context.Context) time.Duration {
 	return p.o.Settings.OwnerInterval
 }
 
+// errTooRecent postpones a purge.
+var errTooRecent = errors.New("the topic may have been created after the aged backup")
+
+// duePurge is a purge whose delay has passed.
+type duePurge struct {
+	meta.Purge
+	// agedAt is the store's time of the backup that shows this. It is zero if the controller has waited itself.
+	agedAt time.Time
+}
+
 // due returns the purges to run now. Without the lease there are none: a listing of the wrong bucket would finish them.
-func (p *purger) due() (due []meta.Purge) {
+func (p *purger) due() (due []duePurge) {
 	now, seen := p.o.Clock.Steady(), make(map[kafkaproto.TopicID]time.Duration)
 	for purge := range p.o.Image().Purges() {
 		if !p.o.BackedUp(purge.Version) {
@@ -89,9 +102,16 @@ func (p *purger) due() (due []meta.Purge) {
 			since = now
 		}
 		seen[purge.Topic] = since
-		if now >= since+p.o.Settings.DeleteDelay && len(due) < purgeBatch && p.guard.Owned() &&
-			time.UnixMilli(clock.Stamp(p.o.Clock)).Sub(time.UnixMilli(purge.PurgedMs)).Abs() >= secondPassAfter {
-			due = append(due, purge)
+
+		sinceFirstPass := time.UnixMilli(clock.Stamp(p.o.Clock)).Sub(time.UnixMilli(purge.PurgedMs)).Abs()
+		switch {
+		case len(due) == purgeBatch || !p.guard.Owned() || sinceFirstPass < secondPassAfter:
+		case purge.PurgedMs != 0 || now >= since+p.o.Settings.DeleteDelay:
+			due = append(due, duePurge{Purge: purge})
+		case p.o.Aged != nil:
+			if at, ok := p.o.Aged(purge); ok && !at.IsZero() {
+				due = append(due, duePurge{Purge: purge, agedAt: at})
+			}
 		}
 	}
 	p.backedUpAt = seen
@@ -99,14 +119,20 @@ func (p *purger) due() (due []meta.Purge) {
 }
 
 // purge continues after an object that the store refuses to delete, as it does under a hold, and returns the first refusal.
-func (p *purger) purge(ctx context.Context, topic kafkaproto.TopicID) (deleted int, refusal error) {
+func (p *purger) purge(ctx context.Context, due duePurge) (deleted int, refusal error) {
+	topic := due.Topic
 	refused := make(map[string]bool)
 	for {
-		keys, err := p.list(ctx, fmt.Sprintf("topics/%s/", topic), refused)
+		items, err := p.list(ctx, fmt.Sprintf("topics/%s/", topic), refused)
 		if err != nil {
 			return deleted, err
 		}
-		for _, key := range keys {
+		if deleted == 0 && !due.predates(items) {
+			return 0, errTooRecent
+		}
+
+		for _, item := range items {
+			key := item.Key
 			if p.o.Image().TopicByID(topic) != nil { // a restore has created it again
 				return 0, nil
 			}
@@ -121,20 +147,27 @@ func (p *purger) purge(ctx context.Context, topic kafkaproto.TopicID) (deleted i
 				return deleted, refusal
 			}
 		}
-		if len(keys) < purgeBatch {
+		if len(items) < purgeBatch {
 			return deleted, refusal
 		}
 	}
 }
 
-func (p *purger) list(ctx context.Context, prefix string, except map[string]bool) (keys []string, err error) {
+// predates reports whether some objects show that the topic existed before the backup that lacks it. The versions of
+// the metadata do not, because they start again from an earlier one after a recovery.
+func (d duePurge) predates(items []bucket.Item) bool {
+	earlier := func(item bucket.Item) bool { return item.Modified.Before(d.agedAt) }
+	return d.agedAt.IsZero() || len(items) == 0 || slices.ContainsFunc(items, earlier)
+}
+
+func (p *purger) list(ctx context.Context, prefix string, except map[string]bool) (items []bucket.Item, err error) {
 	ctx, done := task.WithTimeout(ctx, p.o.Clock, listTimeout)
 	defer done()
 	err = p.guard.List(ctx, prefix, func(item bucket.Item) error {
 		if except[item.Key] {
 			return nil
 		}
-		if keys = append(keys, item.Key); len(keys) == purgeBatch {
+		if items = append(items, item); len(items) == purgeBatch {
 			return errEnough
 		}
 		return nil
@@ -142,5 +175,5 @@ func (p *purger) list(ctx context.Context, prefix string, except map[string]bool
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return keys, err
+	return items, err
 }

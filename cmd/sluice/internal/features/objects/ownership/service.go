@@ -35,7 +35,7 @@ const (
 	readBackAfter = 20 * time.Millisecond
 )
 
-// Options are the surroundings of a Service. Only Random, Scheduler and Refresh may be nil.
+// Options are the surroundings of a Service. Only Random, Scheduler, Refresh and Aged may be nil.
 type Options struct {
 	Settings  config.Remote
 	Clock     clock.Clock
@@ -52,6 +52,8 @@ type Options struct {
 	Active func() bool
 	// BackedUp reports whether a restore would use a backup that is newer than a version of the metadata.
 	BackedUp func(version int64) bool
+	// Aged reports whether a backup without the topic is older than the delete delay, and returns the store's time of it.
+	Aged func(meta.Purge) (written time.Time, ok bool)
 }
 
 // Service keeps the lease of a Guard, and purges deleted topics.

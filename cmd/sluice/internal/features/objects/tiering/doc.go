@@ -35,8 +35,10 @@
 //	T13 The objects of a backup never become those of a tiered log. They may have values whose tombstones the log has lost.
 //	T14 Replicas may have compacted differently before the log became tiered. A leader therefore renews all objects instead
 //	    of adding a part of its compacted segments, and no other object replaces one among compacted records (B8).
+//	T15 Garbage stays for the delete delay after the commit of a manifest that omits it. A leader times its own commits.
+//	    For earlier ones it relies on the manifest that a backup of that age states, and T3 applies as well.
 //
-// Gaps, the uploads of T9 and the reports need feature level 7.
+// Gaps, the uploads of T9 and the reports need feature level 7. Backups state manifests from level 8.
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).
 //

@@ -35,6 +35,8 @@ type facts struct {
 	epochAt                                              func(kafkaproto.Offset) kafkaproto.LeaderEpoch
 	// held counts the offsets before logStart whose objects a restore may still need.
 	held kafkaproto.Offset
+	// aged is zero unless the machine has garbage of earlier terms.
+	aged Aged
 
 	// pendingBytes are decided and not uploaded, and undecidedBytes follow them.
 	localBytes, pendingBytes, undecidedBytes int64

@@ -29,6 +29,9 @@ type inventory struct {
 	// next replaces a sweep that still fails at nextAt.
 	next   bucket.Name
 	nextAt time.Duration
+	// pausedUntil lets other steps run between the parts of a large sweep.
+	pausedUntil time.Duration
+	catchUp     catchUp
 	// bad are the head's missing, corrupt and marked objects. The last listing lacked those in missing.
 	bad     []bucket.Object
 	missing map[bucket.Name]bool
@@ -46,6 +49,8 @@ type entry struct {
 	manifest bool
 	size     int64
 	late     bool // it belongs to a history that a restore has left out, so it is neither used nor deleted
+
+	modifiedMs int64 // by the store's clock
 }
 
 // parseEntry rejects the keys that a leader does not write. They are never deleted.
@@ -56,7 +61,7 @@ func parseEntry(p bucket.Partition, item bucket.Item) (entry, bool) {
 		text = strings.TrimSuffix(rest, bucket.DataSuffix)
 	}
 	name, ok := bucket.ParseName(text)
-	return entry{name: name, manifest: manifest, size: item.Size}, ok && text != rest
+	return entry{name: name, manifest: manifest, size: item.Size, modifiedMs: item.Modified.UnixMilli()}, ok && text != rest
 }
 
 func (e entry) key(p bucket.Partition) string {
@@ -121,6 +126,7 @@ func (m *machine) sweepFailed(f *facts) {
 func (m *machine) swept(f *facts) {
 	v := &m.inventory
 	done := v.sweep
+	v.catchUp.wanted = false
 	if v.sweep = (bucket.Name{}); m.ownsHead(f) && m.head.Manifest != done {
 		v.scheduleSweep(m.head.Manifest, m.changedAt+f.deleteDelay)
 	}
@@ -193,6 +199,9 @@ func (m *machine) surveyed(f *facts, listing []entry, base *bucket.Manifest, crc
 	for _, e := range unreferenced(listing, base) {
 		if e.name.Term <= m.term && !(m.ownsHead(f) && e.name.Compare(base.Name) < 0) {
 			v.strays = true
+		}
+		if e.name.Term < m.term {
+			v.catchUp.wanted = true
 		}
 	}
 	if m.ownsHead(f) && len(garbage(listing, base, v.bad)) > 0 {

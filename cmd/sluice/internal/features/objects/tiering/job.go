@@ -196,8 +196,15 @@ func (j job) sweep(ctx context.Context, f *facts) error {
 	if err != nil {
 		return err
 	}
-	why := gate.Recorded("a committed manifest that omits it")
 	doomed := garbage(listing, manifest, j.inventory.bad)
+	early := f.now < j.inventory.sweepAt
+	if early {
+		if doomed, err = j.onlyAged(ctx, f, listing, doomed); err != nil {
+			return err
+		}
+	}
+
+	why := gate.Recorded("a committed manifest that omits it")
 	var refusal error // One object under a hold must not keep the others.
 	for _, e := range doomed[:min(len(doomed), maxDeletions)] {
 		err := f.gate.Pass(e.key(manifest.Partition), why, func() error { return j.backend.delete(ctx, e) })
@@ -206,16 +213,18 @@ func (j job) sweep(ctx context.Context, f *facts) error {
 		}
 		refusal = cmp.Or(refusal, err)
 	}
-	if refusal != nil {
+
+	switch {
+	case refusal != nil:
 		j.sweepFailed(f)
-		return refusal
-	}
-	if len(doomed) > maxDeletions {
-		j.inventory.sweepAt = f.now + minBackoff
-	} else {
+	case len(doomed) > maxDeletions:
+		j.inventory.pausedUntil = f.now + minBackoff
+	case early:
+		j.inventory.catchUp.done = f.aged
+	default:
 		j.swept(f)
 	}
-	return nil
+	return refusal
 }
 
 var dropRule = gate.Rule("remote.storage.enable")

@@ -97,7 +97,7 @@ type retry struct {
 func newMachine(term uint64, f *facts, share float64) *machine {
 	return &machine{
 		term: term, head: head{Pointer: f.committed}, drainedAt: f.now - f.interval, changedAt: f.now - f.interval, emptyAt: never,
-		inventory: inventory{surveyAt: f.now + time.Duration(share*float64(f.interval))},
+		inventory: inventory{surveyAt: f.now + time.Duration(share*float64(f.interval)), pausedUntil: f.now},
 		backup:    backupState{floor: -1, waitingAt: never, renewAt: never},
 	}
 }
@@ -185,7 +185,7 @@ func (m *machine) due(s step, f *facts) bool {
 	case m.inventory.unconfirmed:
 		return false
 	case s == stepSweep:
-		return m.inventory.sweep != bucket.Name{} && f.now >= m.inventory.sweepAt
+		return m.sweepDue(f)
 	case f.state() == bucket.Off:
 		return s == stepDrop && f.gate.Allows(dropRule) && (f.committed.State != bucket.Off || m.head.State != bucket.Off || m.inventory.strays)
 	case f.unprotected():

@@ -50,6 +50,15 @@ type model struct {
 	late          []func()
 	seen          map[step]int
 	err           error
+
+	// commits are the committed manifests, and usedAt is when each entry was last part of one.
+	commits []commit
+	usedAt  map[entry]time.Duration
+}
+
+type commit struct {
+	manifest bucket.Name
+	at       time.Duration
 }
 
 type stored struct {
@@ -75,11 +84,12 @@ func newModel(seed uint64, f flaw) *model {
 	w := &model{
 		rng: rand.New(rand.NewPCG(seed, 7)), flaw: f, faults: true, evicts: seed%4 != 0,
 		stored: map[entry]*stored{}, used: map[entry]bool{}, lost: map[bucket.Name]bool{}, seen: map[step]int{},
-		lostManifests: map[bucket.Name]*bucket.Manifest{},
+		lostManifests: map[bucket.Name]*bucket.Manifest{}, usedAt: map[entry]time.Duration{},
 	}
 	w.log = facts{
 		settings: settings{
-			enabled: true, compact: seed%3 == 2, objectBytes: 20, mergeSpan: time.Minute, interval: 3 * time.Second, deleteDelay: time.Second,
+			enabled: true, compact: seed%3 == 2, objectBytes: 20, mergeSpan: time.Minute, interval: 3 * time.Second,
+			deleteDelay: time.Second << (seed % 7),
 		},
 		owned: true, level: feature.Level7, epochAt: func(kafkaproto.Offset) kafkaproto.LeaderEpoch { return 1 },
 	}
@@ -153,6 +163,12 @@ func (l *leader) facts() (facts, bool) {
 		l.view.localBytes = int64(w.log.logEnd - max(l.view.localStart, l.cleaned/2))
 	}
 	l.view.now, l.view.nowMs = w.log.now, w.log.now.Milliseconds()
+	for _, c := range slices.Backward(w.commits) {
+		if c.at+w.log.deleteDelay <= w.log.now {
+			l.view.aged.Manifest = c.manifest
+			break
+		}
+	}
 	return l.view, true
 }
 
@@ -183,6 +199,7 @@ func (l *leader) commit(_ context.Context, p bucket.Pointer) error {
 	if w.log.committed.State == bucket.Tiered && p.State != bucket.Tiered && w.log.enabled {
 		return errRejected
 	}
+	w.noteCommit(p)
 	if w.log.committed = p; p.State != bucket.Tiered {
 		w.log.logStart = max(w.log.logStart, w.evicted)
 	}
@@ -191,6 +208,17 @@ func (l *leader) commit(_ context.Context, p bucket.Pointer) error {
 		return errModel
 	}
 	return nil
+}
+
+// noteCommit ends the use of the committed manifest.
+func (w *model) noteCommit(next bucket.Pointer) {
+	w.commits = append(w.commits, commit{manifest: next.Manifest, at: w.log.now})
+	if s := w.stored[entry{name: w.log.committed.Manifest, manifest: true}]; s != nil {
+		w.usedAt[entry{name: s.manifest.Name, manifest: true}] = w.log.now
+		for _, o := range s.manifest.Objects {
+			w.usedAt[entry{name: o.Name}] = w.log.now
+		}
+	}
 }
 
 func (l *leader) list(context.Context) (listing []entry, err error) {
@@ -245,6 +273,9 @@ func (l *leader) put(_ context.Context, m *bucket.Manifest) (uint32, error) {
 
 func (l *leader) delete(_ context.Context, e entry) error {
 	e.size = 0
+	if at, used := l.w.usedAt[e]; used && l.w.log.now < at+l.w.log.deleteDelay && l.w.flaw == noFlaw {
+		l.w.fail("T15: %s is deleted %v after its last use", e.name, l.w.log.now-at)
+	}
 	return l.request(func() { delete(l.w.stored, e) })
 }
 

@@ -123,6 +123,9 @@ func (p *partition) observe() facts {
 	if o.KeepFrom != nil && !f.compact {
 		f.held = max(f.logStart-o.KeepFrom(p.engine.ID()), 0)
 	}
+	if o.Aged != nil && p.m != nil && p.m.inventory.catchUp.wanted {
+		f.aged = o.Aged(p.engine.ID())
+	}
 	if f.active() && f.highWatermark > max(f.committed.End, f.logStart) {
 		b := p.measure(&f)
 		f.decided, f.pendingBytes = min(f.highWatermark, l.FirstUndecided()), b.ReadyBytes

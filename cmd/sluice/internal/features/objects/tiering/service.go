@@ -33,7 +33,7 @@ const (
 	closeWait = time.Second
 )
 
-// Options are the surroundings of a Service. Only Random, Reader, Confirmer, Scheduler and KeepFrom may be nil.
+// Options are the surroundings of a Service. Only Random, Reader, Confirmer, Scheduler, KeepFrom and Aged may be nil.
 type Options struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -52,6 +52,8 @@ type Options struct {
 	Scheduler task.Scheduler
 	// KeepFrom limits the log start in a partition's manifests, for a restore.
 	KeepFrom func(kafkaproto.PartitionID) kafkaproto.Offset
+	// Aged must not block.
+	Aged func(kafkaproto.PartitionID) Aged
 }
 
 // Service uploads the partitions that a broker leads. A nil Service has no partitions.
