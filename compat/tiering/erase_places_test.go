@@ -117,6 +117,46 @@ func TestErasureOfAnUntieredTopicWaitsForItsPredecessor(t *testing.T) {
 	})
 }
 
+// The stray objects have no name in any backup, but only a readable backup shows that.
+func TestErasureFailsIfTheNamesOfDeletedTopicsAreUnknown(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, "sluice.wal.max.bytes=0", "sluice.remote.upload.interval.ms=2000",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+		r.Sluice("topic create other" + tieredErasure)
+		r.Sluice("produce other -K:", "ada:secret")
+		r.awaitPlan(map[string]int64{"other-0": 1})
+		r.Sluice("topic create people -p 1" + quickErasure + "3000")
+		r.Sluice("acl create --principal ANONYMOUS --operation describe --cluster")
+		folder := filepath.Join(r.dir, "topics", r.partition("other").Topic.String())
+		stray := filepath.Join(r.dir, "topics", kafkaproto.TopicID{1}.String())
+		r.Must(os.CopyFS(stray, os.DirFS(folder)))
+		r.Expect(0, "no value", checkAda)
+
+		intact := make(map[string][]byte)
+		for _, path := range r.backups() {
+			content, err := os.ReadFile(path)
+			r.Must(err)
+			intact[path] = content
+			r.Must(os.WriteFile(path, []byte("torn"), 0o600))
+		}
+		r.Expect(6, `objects of deleted topics.*names are unknown: read backup`, checkAda)
+		for path, content := range intact {
+			r.Must(os.WriteFile(path, content, 0o600))
+		}
+		r.Expect(0, "no value", checkAda)
+
+		// The few backups that a check reads may all lack a deleted topic.
+		r.Must(os.RemoveAll(stray))
+		r.Sluice("topic delete other --yes")
+		named := r.backups()
+		site.Poll(t, "a later backup", func() bool { return len(r.backups()) > len(named)+1 })
+		for _, path := range r.backups()[:len(named)+1] {
+			r.Must(os.Remove(path))
+		}
+		r.Expect(6, `objects of deleted topics.*needs Alter`, checkAda)
+	})
+}
+
 func TestErasureWaitEndsWhileUploadsArePaused(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := start(t, 1, "log.cleaner.backoff.ms=500", "sluice.wal.max.bytes=0")

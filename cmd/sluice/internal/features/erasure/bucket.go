@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
@@ -18,7 +19,9 @@ import (
 )
 
 const (
-	inBucket = "bucket"
+	inBucket        = "bucket"
+	ofDeletedTopics = "objects of deleted topics"
+	needsAlter      = "searching them needs Alter on the cluster"
 	// ownerlessStep precedes the key of an object without a topic, and sorts after the names of a partition's objects.
 	ownerlessStep = "z"
 )
@@ -73,7 +76,10 @@ func (p *page) searchPartitionObjects(ctx context.Context, partition int32) erro
 		return err
 	}
 
-	compacted := p.compaction(partition, inBucket, 2, 2*p.env.Config.Broker().Remote.DeleteDelay)
+	// A leader sweeps once in each delay. Its successor lists the partition within an upload interval.
+	remoteSettings := p.env.Config.Broker().Remote
+	swept := max(2*remoteSettings.DeleteDelay, p.purgeTime()) + remoteSettings.UploadInterval
+	compacted := p.compaction(partition, inBucket, 2, swept)
 	if compacted.WithinMs >= 0 {
 		compacted.Note = "a backup can restore it until its object is deleted, which waits for sluice.remote.delete.delay.ms"
 	}
@@ -132,30 +138,30 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 	names := backup.Names{Store: p.Objects, Image: p.env.Controller.Image(), Need: p.Need}
 	for _, o := range objects {
 		owner := names.Of(ctx, o.where.Topic, o.Modified)
-		if !p.concerns(owner) {
-			continue
-		}
-
 		purge, deleted := purges[o.where.Topic]
 		goesSoon := deleted && purge.PurgedMs == 0 // The second pass comes a day later.
-		if !p.Administrator {
-			f := needsAction(0, "objects of deleted topics", "searching them needs Alter on the cluster")
+
+		switch {
+		case owner != "" && owner != p.topic.Name:
+		case p.Administrator:
+			if p.due(ctx, 0, ownerlessStep+o.Key) {
+				p.searchOwnerlessObject(ctx, o, owner, goesSoon)
+			}
+		case owner != "" || p.tiered() || goesSoon:
+			f := needsAction(0, ofDeletedTopics, needsAlter)
 			f.NeedsAction = !goesSoon
 			p.add(f)
-		} else if p.due(ctx, 0, ownerlessStep+o.Key) {
-			p.searchOwnerlessObject(ctx, o, owner, goesSoon)
+		case names.Err() != nil: // Otherwise it is a stray object, which must not fail the check of every untiered topic.
+			p.doubt(0, ofDeletedTopics, needsAlter+", and their names are unknown: "+names.Err().Error())
 		}
 	}
 	return nil
 }
 
-// concerns reports whether the objects of a former topic count for this search. Those without a name do not count against
-// an untiered topic if the caller cannot search them, because any stray object would fail that check.
-func (p *page) concerns(owner string) bool {
-	if owner == "" {
-		return p.Administrator || p.tiered()
-	}
-	return owner == p.topic.Name
+// purgeTime is how long the objects of a deleted topic stay in a running cluster, also if its controller changes.
+func (p *page) purgeTime() time.Duration {
+	settings := p.env.Config.Broker().Remote
+	return settings.DeleteDelay + backup.AgedLag(settings)
 }
 
 func (p *page) searchOwnerlessObject(ctx context.Context, o object, owner string, goesSoon bool) {
@@ -168,7 +174,7 @@ func (p *page) searchOwnerlessObject(ctx context.Context, o object, owner string
 	like := needsAction(0, "object of an unknown topic", remedy)
 	if goesSoon {
 		like = ask.Finding{
-			Place: "object of a deleted topic", WithinMs: p.env.Config.Broker().Remote.DeleteDelay.Milliseconds(), Note: "wait, or " + remedy,
+			Place: "object of a deleted topic", WithinMs: p.purgeTime().Milliseconds(), Note: "wait, or " + remedy,
 		}
 	}
 

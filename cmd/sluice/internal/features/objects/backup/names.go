@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -29,13 +30,17 @@ type Names struct {
 	unread []bucket.Item
 	reads  int
 	known  map[kafkaproto.TopicID]string
+	err    error
 }
+
+// Err returns the first reason why Of may have missed a name that a backup has.
+func (n *Names) Err() error { return n.err }
 
 // Of returns the topic of an id that had an upload at some time, or "" if the backups that it could read lack the id.
 func (n *Names) Of(ctx context.Context, id kafkaproto.TopicID, uploaded time.Time) string {
 	if n.known == nil {
 		n.known = make(map[kafkaproto.TopicID]string)
-		_ = n.Store.List(ctx, keyPrefix, func(item bucket.Item) error { // After a failure, fewer ids have a name.
+		n.err = n.Store.List(ctx, keyPrefix, func(item bucket.Item) error {
 			if _, ok := parseKey(item.Key); ok {
 				n.unread = append(n.unread, item)
 			}
@@ -48,8 +53,8 @@ func (n *Names) Of(ctx context.Context, id kafkaproto.TopicID, uploaded time.Tim
 
 	n.sortByRelevance(uploaded)
 	n.known[id] = ""
-	for range min(maxReadsPerID, maxReads-n.reads, len(n.unread)) {
-		n.read(ctx, n.unread[0])
+	for range min(maxReadsPerID, len(n.unread)) {
+		n.err = cmp.Or(n.err, n.read(ctx, n.unread[0]))
 		n.unread = n.unread[1:]
 		if n.known[id] != "" {
 			break
@@ -76,23 +81,28 @@ func (n *Names) sortByRelevance(uploaded time.Time) {
 	slices.SortStableFunc(n.unread, func(a, b bucket.Item) int { return cmp.Compare(distance(a), distance(b)) })
 }
 
-func (n *Names) read(ctx context.Context, item bucket.Item) {
+func (n *Names) read(ctx context.Context, item bucket.Item) error {
+	if n.reads == maxReads {
+		return fmt.Errorf("one request reads at most %d backups", maxReads)
+	}
 	n.reads++
+
 	// A request that cannot get its memory fails as a whole, which a name is not worth.
 	if decodedCopies*item.Size > int64(memory.MaxDecoded()/2) || n.Need(decodedCopies*int(item.Size)) != nil {
-		return
+		return fmt.Errorf("%s is too large for this request", item.Key)
 	}
 	backup, _ := parseKey(item.Key) // Of has checked it.
 	f, err := readBackup(ctx, n.Store, backup)
 	if err != nil {
-		return
+		return err
 	}
 	img, err := f.image()
 	if err != nil {
-		return
+		return fmt.Errorf("read backup %d: %w", backup.sequence, err)
 	}
 
 	for topic := range img.Topics() {
 		n.known[topic.ID] = topic.Name
 	}
+	return nil
 }
