@@ -103,6 +103,7 @@ func TestEarlierBackupUndoesDeletions(t *testing.T) {
 		next.Sluice("cluster wait --nodes 3")
 		next.Expect(3, "no backup from 1999-01-01T00:00:00Z or earlier", "cluster restore --yes --backup 1999-01-01")
 		next.Expect(2, "invalid --backup", "cluster restore --yes --backup yesterday")
+		next.Expect(2, "--backup is empty", "cluster restore --yes --backup=")
 		report := site.JSON[restore.Report](next.Site, "cluster restore --yes --backup "+before)
 		lost := slices.DeleteFunc(report.Lost, func(line string) bool { return strings.HasSuffix(line, "dlq.jobs") })
 		if want := []string{"deleted records that no object has: busy-0 (offsets 12 to 14)"}; !slices.Equal(lost, want) {

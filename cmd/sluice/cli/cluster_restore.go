@@ -54,6 +54,9 @@ On a cluster that is in use, --dry-run is a drill: it shows what a restore of th
 	cancel := f.Bool("cancel", false, "undo a restore that has not finished, so that another one can start")
 	outputFlag(cmd, &form, formTable)
 	cmd.RunE = func(*cobra.Command, []string) error {
+		if backup == "" && f.Changed("backup") { // An unset shell variable must not select the newest backup.
+			return usagef("--backup is empty: use a number from sluice remote backups, or a time")
+		}
 		choice, err := e.parseBackup(backup, *dryRun)
 		if err != nil {
 			return err
