@@ -70,7 +70,8 @@
 // TestRestores records every change of a tiered cell's bucket, through trims before an upload, redrives, a kill and an outage of
 // the store. A dry run must accept each prefix of that history, and keep every unfinished job that an earlier prefix had. A copy
 // that takes each folder from one of two prefixes, or lacks a folder, must be refused or have every unfinished job from before its
-// backup. Some jobs finish before the first backup. A sample of the prefixes and the mixed copies is restored and audited, and the
+// backup. Some jobs finish before the first backup. With --backup, an earlier backup must keep every record of the newest one, and
+// some must bring deleted records back. A sample of the prefixes, the mixed copies and those backups is restored and audited, and the
 // users continue there, with and without leader epochs.
 //
 // Each seed and each cell has one of bubble.Layouts, and four seeds give a cell all of them. A limit that covers many calls

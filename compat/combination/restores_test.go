@@ -41,9 +41,10 @@ func TestRestores(t *testing.T) {
 		r.play()
 		r.startPlanner()
 		prefixes, mixtures := r.planPrefixes(), r.planMixtures()
+		earlier := r.planEarlier(prefixes)
 		r.planOmissions()
 		r.planner.Brokers[0].Kill()
-		for _, copies := range [][]bucketCopy{prefixes, mixtures} {
+		for _, copies := range [][]bucketCopy{prefixes, mixtures, earlier[:min(len(earlier), restoredEarlier)]} {
 			for _, c := range shuffled(r.rng, copies)[:min(len(copies), restoredCopies)] {
 				r.restoreCopy(c)
 			}
@@ -82,6 +83,7 @@ type bucketCopy struct {
 	early, late int
 	isLate      map[string]bool // by folder
 	omitted     string          // a folder
+	backup      string          // the sequence of an earlier backup to restore, or ""
 }
 
 func (c bucketCopy) prefixOf(folder string) int {
@@ -275,7 +277,7 @@ func (o offsetRanges) contains(at place) bool {
 func (r *recording) dryRun(c bucketCopy) (offsetRanges, error) {
 	r.fill(r.scratch, c)
 	var report restore.Report
-	result := r.planner.Try("cluster restore --dry-run -o json")
+	result := r.planner.Try("cluster restore --dry-run -o json" + c.restoreFlags())
 	if result.Status == 4 {
 		return nil, result.Err()
 	}
@@ -328,7 +330,7 @@ func (r *recording) describe(c bucketCopy) string {
 		return fmt.Sprintf("the bucket after change %d, without %s", c.late, r.folders[c.omitted])
 	}
 	if len(late) == 0 {
-		return fmt.Sprintf("the bucket after change %d, of %s", c.late, r.changes[c.late-1].Key)
+		return fmt.Sprintf("the bucket after change %d, of %s%s", c.late, r.changes[c.late-1].Key, c.restoreFlags())
 	}
 	return fmt.Sprintf("the bucket after change %d, with %v from after change %d", c.early, late, c.late)
 }
@@ -407,7 +409,7 @@ func (r *recording) restoreCopy(from bucketCopy) {
 	r.fill(d, from)
 	c.objectStorage, c.Site = d.objectStorage, site.Start(r.T, 1, d.brokerSettings...)
 	defer c.crash()
-	report := site.JSON[restore.Report](c.Site, "cluster restore --yes")
+	report := site.JSON[restore.Report](c.Site, "cluster restore --yes"+from.restoreFlags())
 	c.lastID.Store(r.lastID.Load())
 	c.ledger = r.ledger.below(restoredEnds(report))
 	for _, writes := range c.ledger.writes {
