@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -40,6 +42,7 @@ type agedReader struct {
 	searchAt atomic.Int64
 	// searchedFor is the sequence of the newest backup at the last search.
 	searchedFor atomic.Int64
+	failing     bool // only step uses it
 }
 
 // AgedPartition returns what the aged backup states of a partition. It does not block, and accepts a nil Service.
@@ -92,16 +95,26 @@ func (r *agedReader) due(img *meta.Image) bool {
 
 func (r *agedReader) step(ctx context.Context) time.Duration {
 	s, img := r.s, r.s.o.Controller.Image()
-	if !r.due(img) {
+	if wait := time.Duration(r.searchAt.Load()) - s.o.Clock.Steady(); r.failing && wait > 0 {
+		return wait
+	}
+	if !r.failing && !r.due(img) {
 		return task.Idle
 	}
 
-	r.searchAt.Store(int64(s.o.Clock.Steady() + agedInterval(s.o.Config.Broker().Remote)))
-	if err := r.search(ctx, img); err == nil {
-		r.searchedFor.Store(img.LastBackup().Sequence)
-	} else if ctx.Err() == nil {
-		s.o.Logger.Warn("failed to read an old backup; deleted objects may stay longer; retrying", "error", err)
+	err := r.search(ctx, img)
+	if ctx.Err() != nil {
+		return task.Idle
 	}
+	backoff := s.o.Jobs.Report(jobs.Job{Name: "aged_backup"}, err)
+	r.failing = err != nil
+	r.searchAt.Store(int64(s.o.Clock.Steady() + cmp.Or(backoff, agedInterval(s.o.Config.Broker().Remote))))
+
+	if r.failing {
+		s.o.Logger.Warn("failed to read an old backup; deleted objects may stay longer; retrying", "error", err)
+		return backoff
+	}
+	r.searchedFor.Store(img.LastBackup().Sequence)
 	return task.Idle
 }
 
