@@ -100,6 +100,12 @@ func (r *fetchResult) release() {
 	r.filtered = nil
 }
 
+// prefer sends the consumer to another replica, without records.
+func (r *fetchResult) prefer(replica kafkaproto.NodeID, p *engine.Partition) {
+	r.preferred, r.committed = &replica, false
+	r.hw, r.lso, r.logStart = p.HighWatermark(), p.LastStable(), p.LogStart()
+}
+
 // fetchOp is one fetch on its way; when it is parked it watches its partitions.
 type fetchOp struct {
 	b                  *Broker
@@ -315,8 +321,7 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 		return err
 	}
 	if leader, ok := op.leaderBeforeStop(t, p, part); ok {
-		res.preferred, res.committed = &leader, false
-		res.hw, res.lso, res.logStart = p.HighWatermark(), p.LastStable(), p.LogStart()
+		res.prefer(leader, p)
 		return nil
 	}
 	if op.exhaustsReplica(p, part) {
@@ -329,8 +334,7 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 	mayRedirect := op.near != nil && t.views == nil && part.offset >= p.LogStart()
 	if mayRedirect {
 		if n, ok := p.Nearest(op.near, part.offset); ok {
-			res.preferred, res.committed = &n, false
-			res.hw, res.lso, res.logStart = p.HighWatermark(), p.LastStable(), p.LogStart()
+			res.prefer(n, p)
 			return nil // and nothing is read here
 		}
 	}
