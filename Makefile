@@ -55,10 +55,13 @@ KAFKA ?= $(abspath compat/kafka/kafka)
 
 FUZZTIME ?= 20s
 
+CORES := $(shell getconf _NPROCESSORS_ONLN)
 # Some tests mostly wait, so make test runs one more package than there are cores.
-TEST_JOBS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
+TEST_JOBS ?= $(shell echo $$(($(CORES) + 1)))
 # CI raises this, because it runs make cluster at idle priority.
 CLUSTER_TIMEOUT ?= 20m
+# The directory for the files of make cluster, if not the usual temporary one. CI names one in memory.
+CLUSTER_TMP ?=
 
 # Property tests draw the same cases in every run. RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
@@ -82,15 +85,20 @@ run: build ## a broker on localhost:9092 that keeps its data
 	$(BIN) serve --override listeners=PLAINTEXT://localhost:9092 --override sluice.schema.registry.listeners=localhost:8081 \
 		--override sluice.schema.registry.port.fallback=true
 
-# Most tests have small heaps, so the garbage collector would run all the time.
-test race: export GOGC ?= 400
+# Most tests and commands have small heaps, so the garbage collector would run all the time. In chaos, compat, drill and
+# limits, brokers keep the default.
+test race cluster verify darwin e2e upgrade: export GOGC ?= 400
 test: ## the tests that need only Go, with whole clusters for the main job (FULL=1 for all seeds of the randomized ones)
 	@$(TEST) -p $(TEST_JOBS) $(if $(FULL),,-short) $(PACKAGES)
 
+# A bubble's goroutines mostly run one after the other, so a second thread would only spin and wake the first.
+# make stress keeps all threads.
+CLUSTER_TEST = $(TEST) -count=1 -timeout $(CLUSTER_TIMEOUT) -parallel $(CORES) -exec 'env GOMAXPROCS=1 $(CLUSTER_TMP:%=TMPDIR=%)'
+
 cluster: ## the features on whole clusters, in process and in virtual time
 	@export SLUICE_BIN=only-tests-named-OnBinary-may-use-it; \
-	$(TEST) -count=1 -timeout $(CLUSTER_TIMEOUT) -skip OnBinary $(CLUSTER); status=$$?; \
-	$(TEST) -count=1 -timeout $(CLUSTER_TIMEOUT) -run InBubble ./compat/console && exit $$status
+	$(CLUSTER_TEST) -skip OnBinary $(CLUSTER); status=$$?; \
+	$(CLUSTER_TEST) -run InBubble ./compat/console && exit $$status
 
 WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WEED=$(SLUICE_WEED)
 E2E_TEST = $(WITH_STORES) SLUICE_NGINX=$(SLUICE_NGINX) SLUICE_BIN=$(abspath $(BIN)) $(TEST) -count=1 -parallel 4 -timeout 20m
@@ -129,22 +137,28 @@ tidy: ## go.mod and go.sum hold what is imported, no more
 
 # The race detector makes a test that copies much data ten times slower. So it omits the slowest packages that have only
 # one goroutine, and the sweeps. kafkaproto/batch runs once, with its invariants.
-SEQUENTIAL_PACKAGES := /(kraft|service/manual|controller/placement|kafkaproto/feature|share/internal/window)$$
-SWEEPS := $(shell sed '/^\#/d' compat/sweeps.txt | paste -sd '|' -)
+SEQUENTIAL_PACKAGES := /(kraft|service/manual|controller/(config|meta|placement)|kafkaproto/feature|log/(keyindex|producer)|replica/group|share/internal/window)$$
+RACE_SKIPPED := compat/sweeps.txt
 RACE_OMITTED := /compat/|/kafkaproto/batch$$|$(SEQUENTIAL_PACKAGES)
-# CORE=1 keeps the libraries and the broker's request path. It omits the front ends, the features and their clusters.
+# CORE=1 keeps the libraries and the broker's request path. It omits the front ends, the features and their clusters,
+# the balancer, whose tests step a manual clock, and the largest tests.
 ifdef CORE
-RACE_OMITTED := $(RACE_OMITTED)|/cmd/sluice/(cli|admin|internal/(service|features))(/|$$)
+RACE_OMITTED := $(RACE_OMITTED)|/cmd/sluice/(cli|admin|internal/(service|features))(/|$$)|/controller/balancer$$
+RACE_SKIPPED += compat/large.txt
 RACE_SAMPLE_PACKAGES :=
 endif
-RACE_PACKAGES = $(shell $(GO) list ./... | grep -vE '$(RACE_OMITTED)') ./compat/mainjob
+RACE_SKIP = $(shell sed '/^\#/d' $(RACE_SKIPPED) | paste -sd '|' -)
+# CORE=1 also omits the packages that import none of these, even in tests. Their callers still run them under the detector.
+RACE_IMPORTS := $(if $(CORE),[ ](sync|sync/atomic|testing/synctest)[ ],.)
+WITH_IMPORTS := {{.ImportPath}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}} .
+RACE_PACKAGES = $(shell $(GO) list -f '$(WITH_IMPORTS)' ./... | grep -E '$(RACE_IMPORTS)' | cut -d' ' -f1 | grep -vE '$(RACE_OMITTED)') ./compat/mainjob
 RACE_TEST := $(TEST) -race -timeout 25m
 
 # By default, each test binary sleeps for a second before it exits.
 race: export GORACE ?= atexit_sleep_ms=0
 race race-build: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler; CORE=1 omits front ends and features)
-	@$(RACE_TEST) -short -skip '^($(SWEEPS))$$' $(RACE_PACKAGES); status=$$?; \
+	@$(RACE_TEST) -short -skip '^($(RACE_SKIP))$$' $(RACE_PACKAGES); status=$$?; \
 	$(RACE_TEST) -tags $(TAG),invariants ./kafkaproto/batch || status=1; \
 	$(if $(RACE_SAMPLE_PACKAGES),$(RACE_TEST) -count=1 -run '$(RACE_SAMPLE)' -skip OnBinary $(RACE_SAMPLE_PACKAGES) &&) exit $$status
 
