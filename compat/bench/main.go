@@ -54,6 +54,8 @@ func main() {
 		err = runDevice(os.Stdin, os.Stdout)
 	} else if len(os.Args) > 1 && os.Args[1] == "application" {
 		err = runApplication(os.Stdin, os.Stdout)
+	} else if len(os.Args) > 1 && os.Args[1] == "bulk" {
+		err = runBulk(os.Stdin)
 	} else {
 		err = compare(os.Args[1:])
 	}

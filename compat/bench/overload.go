@@ -74,6 +74,8 @@ func (s settings) runOverloadRow(t *table, row overloadRow, binary, dir string) 
 			if err = errors.Join(err, stage.volumes.trim()); err != nil {
 				return fmt.Errorf("%s: %w", sys.name, err)
 			}
+			progress("%s, %s: p50 %v, p99 %v beside %.0f MB/s", row.key(), sys.name,
+				result.Events.Quantile(0.5).Round(time.Millisecond), result.Events.Quantile(0.99).Round(time.Millisecond), result.megabytesPerSecond)
 			results[i] = append(results[i], result)
 		}
 	}
@@ -147,11 +149,19 @@ func (r *overloadRun) measure() (_ overloadResult, err error) {
 		}
 	}
 
-	err = r.system.withTopic(r.partitions, nil, func(topic string) error {
+	err = r.system.withTopic(r.partitions, r.topicConfig(), func(topic string) error {
 		r.topic = topic
 		return r.besideApplication(context.Background(), topics)
 	})
 	return r.result, err
+}
+
+// topicConfig leaves Kafka at its defaults, which are relaxed.
+func (r *overloadRun) topicConfig() map[string]string {
+	if r.relaxed && r.system.name != "Kafka" {
+		return relaxed.config
+	}
+	return nil
 }
 
 func (r *overloadRun) besideApplication(ctx context.Context, topics overload.Topics) (err error) {
@@ -182,7 +192,11 @@ func (r *overloadRun) besideApplication(ctx context.Context, topics overload.Top
 		return err
 	}
 
-	r.result.Result = app.During(func() { err = r.runJob(ctx) })
+	if r.job == restartJob {
+		err = r.writeThroughRestart(ctx, app)
+	} else {
+		r.result.Result = app.During(func() { err = r.runJob(ctx) })
+	}
 	for _, failure := range r.result.Failures {
 		progress("%s, %s: the application: %v", r.key(), r.system.name, failure)
 	}
@@ -198,10 +212,8 @@ func (r *overloadRun) runJob(ctx context.Context) (err error) {
 	case idleJob:
 		time.Sleep(10 * time.Second)
 	case replayJob:
-		err = r.replay(ctx)
-	case restartJob:
-		return r.writeThroughRestart(ctx)
-	case writeJob:
+		err = bulkJob{Load: r.load, Seeds: r.seeds(), Topic: r.topic, Replay: true}.spawn()
+	default:
 		err = r.write(ctx)
 	}
 
@@ -215,8 +227,8 @@ func (r *overloadRun) setRate(began time.Time) {
 
 // write ends when consumers can see all records, or when no more have come for a while.
 func (r *overloadRun) write(ctx context.Context) error {
-	if err := r.load.Run(ctx, r.seeds(), r.topic, fromClientHost); err != nil {
-		return fmt.Errorf("the load: %w", err)
+	if err := (bulkJob{Load: r.load, Seeds: r.seeds(), Topic: r.topic}).spawn(); err != nil {
+		return err
 	}
 
 	r.result.extra = -r.load.Records()
@@ -233,8 +245,9 @@ func (r *overloadRun) write(ctx context.Context) error {
 	return nil
 }
 
-func (r *overloadRun) writeThroughRestart(ctx context.Context) error {
-	const killAfter, downFor = 5 * time.Second, 5 * time.Second
+// writeThroughRestart measures the application from the broker's return on. The drill measures the failover.
+func (r *overloadRun) writeThroughRestart(ctx context.Context, app *overload.Application) (err error) {
+	const killAfter, downFor = 5 * time.Second, 15 * time.Second // Kafka's failover takes about 10 s.
 
 	var endedAt time.Time
 	written := make(chan error, 1)
@@ -253,13 +266,15 @@ func (r *overloadRun) writeThroughRestart(ctx context.Context) error {
 	time.Sleep(downFor)
 
 	startedAt := time.Now()
-	err := victim.launch()
-	if err == nil {
-		err = r.awaitCopy(len(r.system.brokers) - 1)
-	}
-	inSyncAt := time.Now()
+	var inSyncAt time.Time
+	r.result.Result = app.During(func() {
+		if err = victim.launch(); err == nil {
+			err = r.awaitCopy(len(r.system.brokers) - 1)
+		}
+		inSyncAt = time.Now()
+		err = errors.Join(err, <-written)
+	})
 
-	err = errors.Join(err, <-written)
 	r.result.behind = inSyncAt.Sub(startedAt)
 	r.result.behindAfterLoad = max(inSyncAt.Sub(endedAt), 0)
 	return err
@@ -291,25 +306,6 @@ func (r *overloadRun) fillAndEvict(ctx context.Context) error {
 	}
 	syscall.Sync()
 	return r.system.evict(r.topic)
-}
-
-func (r *overloadRun) replay(ctx context.Context) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(r.seeds()...), kgo.ConsumeTopics(r.topic), fromClientHost)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
-	defer cancel()
-	for left := r.load.Records(); left > 0; {
-		fetches := client.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return err
-		}
-		left -= int64(fetches.NumRecords())
-	}
-	return nil
 }
 
 // limitLinks gives each broker's replication a queue of its own. Sluice's leaders send to a follower's peer listener, which

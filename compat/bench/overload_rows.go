@@ -34,6 +34,7 @@ type overloadRow struct {
 	brokers, partitions int
 	mibps, iops         float64 // of each volume
 	link                string  // the rate of each broker's replication, as tc takes it; "" for no limit
+	relaxed             bool    // the durability of the load's topic
 	job                 overloadJob
 	load                overload.Load
 }
@@ -53,14 +54,22 @@ func overloadRows() []overloadRow {
 	links := three("links of 100 Mbit/s, 10 clients", writeJob, load(10, -1, large, 500))
 	links.link = "100mbit"
 
-	operations := three("300 IOPS, 300 partitions, 100 clients", writeJob, load(100, -1, small, 500))
-	operations.partitions, operations.mibps, operations.iops = 300, 125, 300
+	// Three brokers would fill two cores first.
+	operations := overloadRow{name: "750 IOPS, 300 partitions, 100 clients", brokers: 1, partitions: 300, mibps: 125, iops: 750}
+	operations.load = load(100, -1, small, 2000)
 
 	cpu := three("CPU, 100 clients, one record in a batch", writeJob, load(100, 1, 512, 300))
 	cpu.mibps, cpu.load.RecordBytes = 125, 300
 
+	single := overloadRow{name: "125 MiB/s, 10 clients", brokers: 1, partitions: 12, mibps: 125, iops: 3000}
+	single.load = load(10, -1, large, 3000)
+
+	unsynced := single
+	unsynced.name += ", relaxed"
+	unsynced.relaxed = true
+
 	return []overloadRow{
-		{name: "125 MiB/s, 10 clients", brokers: 1, partitions: 12, mibps: 125, iops: 3000, load: load(10, -1, large, 3000)},
+		single, unsynced,
 		three("no load", idleJob, overload.Load{}),
 		three("32 MiB/s, 10 clients", writeJob, load(10, -1, large, 1000)),
 		three("32 MiB/s, 10 clients, beyond the page cache", writeJob, load(10, -1, large, 2400)),
@@ -69,7 +78,7 @@ func overloadRows() []overloadRow {
 		three("32 MiB/s, 300 clients, small batches", writeJob, load(300, -1, small, 1000)),
 		three("32 MiB/s, 300 clients, large batches", writeJob, load(300, -1, large, 1000)),
 		three("32 MiB/s, a replay", replayJob, load(10, -1, large, 1000)),
-		three("32 MiB/s, 10 clients, a broker returns", restartJob, load(10, -1, large, 2000)),
+		three("32 MiB/s, 10 clients, a broker returns", restartJob, load(10, -1, large, 2400)),
 		operations, links, cpu,
 	}
 }
