@@ -264,6 +264,9 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 	}
 	now := c.o.Clock.Steady()
 	c.saturation.observe(now, c.plan.Bytes, now-begun)
+	if c.o.WAL.Growing() {
+		c.route.restart(now)
+	}
 	c.route.saturated = c.saturation.holds(now)
 	c.direct.Store(c.route.observe(now, c.plan.Bytes, now-begun) == viaSegments)
 	if c.plan.Bytes > 0 {

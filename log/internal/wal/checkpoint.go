@@ -124,6 +124,9 @@ func (l *Log) checkpointIf(due func(active *file) bool) error {
 
 // retire syncs the segments that f covers and prepares f for reuse. It deletes a file that cannot be written.
 func (l *Log) retire(f *file) error {
+	l.load.growing.Store(l.isOutgrown(f))
+	defer l.load.growing.Store(false)
+
 	segments := f.sortedSegments()
 	filledIn := l.o.Clock.Now().Sub(f.since)
 	busy := f.full && filledIn < f.busyWithin() // the other file will fill up as fast
@@ -135,7 +138,7 @@ func (l *Log) retire(f *file) error {
 		segments = segments[1:]
 	}
 	why := gate.Copy("the synced segments", l.syncSpread(segments, min(filledIn, f.busyWithin()), busy && f.size >= heavySize))
-	size, covered := l.nextSize(f), f.segments
+	size, covered := l.nextSize(f, filledIn), f.segments
 	if err := l.o.Gate.Pass(f.Name(), why, func() error { return l.prepare(f, size) }); err != nil {
 		return err
 	}
@@ -248,7 +251,7 @@ func (l *Log) ensureFile(name string) error {
 	if !needed || l.o.Clock.Now().Before(l.maintenance.retryAt) {
 		return nil
 	}
-	size := l.nextSize(&file{})
+	size := l.nextSize(&file{}, 0)
 	if size <= firstFrame {
 		return nil
 	}

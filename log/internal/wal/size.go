@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"path"
 	"time"
 )
@@ -10,6 +11,9 @@ const (
 	initialSize  = 256 << 10
 	growthFactor = 8
 	freeShare    = 16
+	// Each step costs a checkpoint, and the appends overflow meanwhile. A file that has covered manySegments within
+	// fastFill therefore grows by fastGrowth.
+	manySegments, fastFill, fastGrowth = 24, time.Second, 256
 
 	// Without Options.MaxBytes a file grows to usualSize, or to pieceSize for each of its segments, so that a checkpoint
 	// writes large pieces. largestSize bounds the replay, which reads both files and writes their entries.
@@ -22,7 +26,7 @@ const (
 )
 
 // nextSize returns the size of f for its next use. A file that does not exist yet has the size 0.
-func (l *Log) nextSize(f *file) int64 {
+func (l *Log) nextSize(f *file, filledIn time.Duration) int64 {
 	grow := f.size == 0 || f.full && l.urgent.Load() == 0
 	if !grow && f.size <= usualSize {
 		return f.size
@@ -45,8 +49,21 @@ func (l *Log) nextSize(f *file) int64 {
 	if !grow {
 		return f.size
 	}
-	return max(f.size, min(max(growthFactor*f.size, initialSize), limit, f.size+spare/freeShare)&^(blockSize-1))
+
+	factor := int64(growthFactor)
+	if len(f.segments) >= manySegments && filledIn < fastFill {
+		factor = fastGrowth
+	}
+	return max(f.size, min(max(factor*f.size, initialSize), limit, f.size+spare/freeShare)&^(blockSize-1))
 }
+
+// isOutgrown reports whether f has filled up, and is far below the size that it may have.
+func (l *Log) isOutgrown(f *file) bool {
+	return f.full && 2*f.size <= cmp.Or(l.o.MaxBytes/2, usualSize)
+}
+
+// Growing reports whether a checkpoint is enlarging a file. The cost of a commit round then says nothing about the log.
+func (l *Log) Growing() bool { return l.load.growing.Load() }
 
 // busyWithin is the time within which f fills up under a load that leaves no time to sync its segments one by one.
 func (f *file) busyWithin() time.Duration {

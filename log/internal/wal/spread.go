@@ -20,6 +20,7 @@ const (
 type load struct {
 	percent    atomic.Int64 // how full the active file is
 	heavyUntil atomic.Int64 // on the monotonic clock
+	growing    atomic.Bool
 }
 
 // observe takes the active file, which may be nil. The caller holds Log.mu.
