@@ -15,6 +15,7 @@ type committer struct {
 	s       *Store
 	beganMs atomic.Int64 // start of the current round by Store.steady, or 0
 	speed   diskSpeed
+	awaited awaitedSyncs
 	work    roundWork // of the current round
 }
 

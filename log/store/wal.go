@@ -118,6 +118,9 @@ func (l *Log) writeLocked(b batch.Batch, index uint64, awaited bool, nowMs int64
 	if awaited {
 		t.awaited += size
 	}
+	if awaited && !l.config.Load().Internal {
+		l.store.committer.awaited.note(nowMs)
+	}
 	if logged {
 		l.copyToTailLocked(b, pos)
 	} else if l.usesWAL() {

@@ -148,10 +148,8 @@ func (s *admitted) reviewLocked(now time.Duration) int64 {
 	return 0
 }
 
-// needsTurns is false if an append would fail, and with relaxed durability, whose syncs nobody waits for.
-func (p *Partition) needsTurns() bool {
-	return p.Leadership().Leading && !p.Relaxed() && p.Offline() == nil
-}
+// needsTurns is false if an append would fail.
+func (p *Partition) needsTurns() bool { return p.Leadership().Leading && p.Offline() == nil }
 
 // noteDurable follows each sync and each commit of the partition.
 func (p *Partition) noteDurable() {

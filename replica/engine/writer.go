@@ -49,7 +49,12 @@ func (e *Engine) TakeTurn(p *Partition, r TurnRequest) *Turn {
 		return nil
 	}
 
-	t := &Turn{ticket: admission.Ticket{Owner: r.Owner, Writer: &r.Writer.queue, Route: e.route(p), Size: r.Weight}}
+	size := e.ticketSize(p, r)
+	if size == 0 {
+		return nil
+	}
+
+	t := &Turn{ticket: admission.Ticket{Owner: r.Owner, Writer: &r.Writer.queue, Route: e.route(p), Size: size}}
 	a := &e.admitter
 	a.mu.Lock()
 	defer a.unlock()
@@ -72,6 +77,17 @@ func (e *Engine) TakeTurn(p *Partition, r TurnRequest) *Turn {
 		a.machine.Expedite(now, &t.ticket)
 	}
 	return t
+}
+
+// ticketSize lets a relaxed partition fill the page cache, unless other producers would wait for the same syncs.
+func (e *Engine) ticketSize(p *Partition, r TurnRequest) int64 {
+	switch {
+	case !p.Relaxed():
+		return r.Weight
+	case e.store.SyncsAwaited():
+		return r.Writer.meter.AddRelaxed(r.Weight)
+	}
+	return 0
 }
 
 // Waits reports whether the turn did not begin at once. The writer must then push its earlier appends (Engine.Push).
@@ -100,6 +116,10 @@ func (t *Turn) End(end kafkaproto.Offset) {
 	}
 
 	s := t.state
+	if end > 0 && s.p.Relaxed() { // Only a sync frees the ticket.
+		s.a.e.store.SyncRelaxed()
+	}
+
 	s.a.mu.Lock()
 	defer s.a.unlock()
 

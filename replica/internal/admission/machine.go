@@ -52,6 +52,7 @@ type Ticket struct {
 	waiting   bool    // Request has returned false, and it is not granted yet
 	granted   bool
 	light     bool
+	class     class
 	grantedAt time.Duration
 	end       kafkaproto.Offset
 }
@@ -111,6 +112,7 @@ func New(now time.Duration) *Machine {
 // ticket with Appended or Cancel.
 func (m *Machine) Request(now time.Duration, t *Ticket) bool {
 	t.route = m.windowOf(now, t.Route)
+	t.class = classOf(now, t)
 	if m.queue.isEmpty() && m.isReady(now, t) {
 		m.take(now, t)
 		return true
@@ -222,6 +224,8 @@ func (m *Machine) hasRoomForLight(t *Ticket) bool {
 func (m *Machine) take(now time.Duration, t *Ticket) {
 	t.granted = true
 	t.grantedAt = now
+	t.Writer.hasWritten = true
+	t.Writer.grantedAt = now
 	m.yielding.written += t.Size
 	m.disk.add(t)
 	if t.route != nil {

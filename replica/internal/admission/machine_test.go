@@ -25,7 +25,7 @@ type caller struct {
 func (c *caller) request(t *rapid.T) {
 	ticket := &Ticket{
 		Owner:    memory.OwnerOf(rapid.SampledFrom([]string{"a", "b"}).Draw(t, "user"), netip.Addr{}),
-		Writer:   new(Writer),
+		Writer:   &Writer{hasWritten: rapid.Bool().Draw(t, "has written")},
 		Log:      c.log(t),
 		Route:    Route{ID: rapid.Uint64Range(0, 2).Draw(t, "route")},
 		Size:     rapid.SampledFrom([]int64{32 << 10, mib, 100 * mib}).Draw(t, "size"),
@@ -101,7 +101,7 @@ func (c *caller) check(t *rapid.T) {
 	}
 
 	for _, w := range []*window{c.m.disk, c.m.routes[1], c.m.routes[2]} {
-		if w != nil && (w.used != held[w] || min(w.light[0], w.light[1]) < 0 || w.limit < minLimit) {
+		if w != nil && (w.used != held[w] || slices.Min(w.light[:]) < 0 || w.limit < minLimit) {
 			t.Fatalf("the tickets have %d bytes in the window %+v", held[w], *w)
 		}
 	}
@@ -125,4 +125,26 @@ func TestWindowsMatchTheirTickets(t *testing.T) {
 			"": c.check,
 		})
 	})
+}
+
+// Heavy writers that wait for each response save up credit, and use up the allowance for small tickets.
+func TestSlowWriterPassesAFullWindow(t *testing.T) {
+	m := New(0)
+	request := func(now time.Duration, w *Writer, size int64) bool {
+		return m.Request(now, &Ticket{Writer: w, Log: new(Log), Size: size, Deadline: time.Minute})
+	}
+
+	var slow, fast Writer
+	request(0, &slow, Quantum)
+	request(time.Second, &fast, 100*mib)
+	for request(time.Second, new(Writer), Quantum) {
+		continue
+	}
+
+	if !request(time.Second, &slow, Quantum) {
+		t.Error("a writer of 4 KiB per second waits")
+	}
+	if request(time.Second, &slow, Quantum) || request(time.Second, &fast, Quantum) {
+		t.Error("a writer passes again at once")
+	}
 }

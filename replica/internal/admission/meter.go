@@ -3,8 +3,10 @@ package admission
 import "time"
 
 const (
-	// Quantum is the size of the smallest ticket.
-	Quantum = 32 << 10
+	// Quantum is the size of the smallest ticket. Each writer can have that much outside the windows.
+	Quantum = 4 << 10
+	// relaxedQuantum is the size of the smallest ticket for relaxed logs. It is large, because each starts a sync.
+	relaxedQuantum = 1 << 20
 	// batchOverhead is what a batch costs beside its bytes, in Raft, the indexes and the write-ahead log.
 	batchOverhead = 256
 )
@@ -13,7 +15,8 @@ const (
 // the last one takes a ticket for all. The zero value is ready, and only the writer uses it.
 type Meter struct {
 	owed      int64
-	calm      bool // it has written since its last wait
+	relaxed   int64 // the tickets for relaxed logs that were put off
+	calm      bool  // it has written since its last wait
 	calmSince time.Duration
 }
 
@@ -26,6 +29,18 @@ func (m *Meter) Add(size int) int64 {
 
 	owed := m.owed
 	m.owed = 0
+	return owed
+}
+
+// AddRelaxed takes a result of Add for a relaxed log, and returns the size of the ticket that it needs, or 0.
+func (m *Meter) AddRelaxed(size int64) int64 {
+	m.relaxed += size
+	if m.relaxed < relaxedQuantum {
+		return 0
+	}
+
+	owed := m.relaxed
+	m.relaxed = 0
 	return owed
 }
 

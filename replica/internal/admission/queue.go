@@ -12,7 +12,7 @@ const (
 	// maxCredit is how far a writer or a user can be from its fair share. It covers the largest batch of a default client.
 	maxCredit = 1<<20 + 128<<10
 	// firstCredit is what a new writer has beyond its first ticket. It is small, because a load may have hundreds.
-	firstCredit = 2 * Quantum
+	firstCredit = 16 << 10
 )
 
 // share is a position in a fair queue. A queue's own position is the number of bytes that each member would have got if
@@ -30,6 +30,9 @@ func (s *share) covers(size int64, queue share) bool { return s.served+size <= q
 type Writer struct {
 	share share
 	user  *user
+
+	hasWritten bool
+	grantedAt  time.Duration // of its last ticket
 }
 
 // user is the writers of one memory.Owner.
@@ -57,7 +60,8 @@ func (q *queue) enter(now time.Duration, t *Ticket) {
 		q.users[t.Owner] = u
 	}
 	if t.Writer.user != u {
-		*t.Writer = Writer{user: u, share: share{u.writers.served - t.Size - firstCredit}}
+		t.Writer.user = u
+		t.Writer.share = share{u.writers.served - t.Size - firstCredit}
 	}
 
 	u.usedAt = now
@@ -65,11 +69,11 @@ func (q *queue) enter(now time.Duration, t *Ticket) {
 	t.Writer.share.catchUp(u.writers)
 }
 
-// spendCredit charges a ticket if its writer or its user has taken less than its share.
+// spendCredit charges a ticket if it is sparse, or if its writer or its user has taken less than its share.
 func (q *queue) spendCredit(t *Ticket) bool {
 	u := t.Writer.user
 	switch {
-	case t.Writer.share.covers(t.Size, u.writers):
+	case t.class == sparse, t.Writer.share.covers(t.Size, u.writers):
 		t.Writer.share.served += t.Size
 	case len(u.waiting) > 0 || !u.share.covers(t.Size, q.position):
 		return false

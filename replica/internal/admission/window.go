@@ -11,8 +11,6 @@ const (
 	initialRate = 32 << 20
 	// fairRate is added to each measured rate. Leaders that share a follower then converge on equal windows, as in FAST TCP.
 	fairRate = 3 << 20
-	// largeTicket is the size from which light tickets have an allowance of their own, because one can fill it.
-	largeTicket = 256 << 10
 	// minPeriod is the shortest time over which a rate is measured.
 	minPeriod = 20 * time.Millisecond
 )
@@ -21,7 +19,7 @@ const (
 type window struct {
 	limit int64
 	used  int64
-	light [2]int64 // the parts of used that have passed the queue, by Ticket.class
+	light [classes]int64 // the parts of used that have passed the queue
 
 	roundTrip time.Duration // of a route
 	delay     time.Duration // the mean of the last period
@@ -43,7 +41,7 @@ func newWindow(now, roundTrip time.Duration) *window {
 
 // hasRoom ignores a window that only light tickets fill, so that they cannot starve the queue.
 func (w *window) hasRoom() bool {
-	if w.used < w.limit || w.used == w.light[0]+w.light[1] {
+	if w.used < w.limit || w.used == w.light[small]+w.light[large]+w.light[sparse] {
 		return true
 	}
 
@@ -51,14 +49,7 @@ func (w *window) hasRoom() bool {
 	return false
 }
 
-func (w *window) hasRoomForLight(t *Ticket) bool { return w.light[t.class()] < w.limit/2 }
-
-func (t *Ticket) class() int {
-	if t.Size < largeTicket {
-		return 0
-	}
-	return 1
-}
+func (w *window) hasRoomForLight(t *Ticket) bool { return w.light[t.class] < w.limit/2 }
 
 // touch starts a new period after a pause, which would lower the measured rate.
 func (w *window) touch(now time.Duration) {
@@ -71,14 +62,14 @@ func (w *window) touch(now time.Duration) {
 func (w *window) add(t *Ticket) {
 	w.used += t.Size
 	if t.light {
-		w.light[t.class()] += t.Size
+		w.light[t.class] += t.Size
 	}
 }
 
 func (w *window) remove(t *Ticket) {
 	w.used -= t.Size
 	if t.light {
-		w.light[t.class()] -= t.Size
+		w.light[t.class] -= t.Size
 	}
 }
 
