@@ -73,7 +73,7 @@ func (b *Broker) produce(r *Request) {
 			records := t.Partitions[j].Records
 			var turn *engine.Turn
 			if err == nil {
-				turn = op.awaitTurn(topic, rp.Partition, len(records), now)
+				turn = op.awaitTurn(topic, rp.Partition, records, now)
 			}
 			if turn.Waits() { // The topic may have been closed or changed meanwhile.
 				now = b.nowMs()

@@ -19,12 +19,17 @@ type heavyWriters struct {
 	waitedMs atomic.Int64
 }
 
-// count runs on the reader, for each batch that has taken a turn.
-func (h *heavyWriters) count(r *Request, t *Topic, weight, nowMs int64, waits bool) {
+// isKept notes a wait, and reports whether a writer has waited lately.
+func (h *heavyWriters) isKept(nowMs int64, waits bool) bool {
 	if waits {
 		h.waitedMs.Store(nowMs)
 	}
-	if nowMs-h.waitedMs.Load() > heavyForMs {
+	return nowMs-h.waitedMs.Load() <= heavyForMs
+}
+
+// count runs on the reader, for each batch that has taken a turn.
+func (h *heavyWriters) count(r *Request, t *Topic, weight, nowMs int64, waits bool) {
+	if !h.isKept(nowMs, waits) {
 		return
 	}
 
@@ -38,6 +43,13 @@ func (h *heavyWriters) count(r *Request, t *Topic, weight, nowMs int64, waits bo
 	client := samples.HeavyClient{Principal: a.Principal.String(), ClientID: a.ClientID, Address: addressText(a.Addr)}
 	h.list.Add(r.broker.Clock.Steady(), client, t.Name, info.unlistedBytes)
 	info.unlistedBytes = 0
+}
+
+// CountMirrored lists a mirror among the heavy writers. waits tells whether its bytes wait for admission.
+func (b *Broker) CountMirrored(mirror, topic string, bytes int64, waits bool) {
+	if h := &b.heavyWriters; h.isKept(b.nowMs(), waits) {
+		h.list.Add(b.Clock.Steady(), samples.HeavyClient{Mirror: mirror}, topic, bytes)
+	}
 }
 
 // NameHeavyWriters sets the clients and topics of a slowdown.

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -14,10 +15,10 @@ const maxTurnWait = 25 * time.Second
 
 // awaitTurn blocks the connection's reader until a batch may be appended, so that the backlog stays in the client. A wait
 // that lasts too long ends with the append: after an error, the client's next batch could overtake this one.
-func (op *produceOp) awaitTurn(t *Topic, partition int32, size int, nowMs int64) *engine.Turn {
+func (op *produceOp) awaitTurn(t *Topic, partition int32, records []byte, nowMs int64) *engine.Turn {
 	b, r := op.b, op.r
 	writer := &r.Info().writer
-	weight := b.Engine.Weigh(writer, size, nowMs)
+	weight := b.Engine.Weigh(writer, len(records), nowMs)
 	if weight == 0 {
 		return nil
 	}
@@ -27,8 +28,7 @@ func (op *produceOp) awaitTurn(t *Topic, partition int32, size int, nowMs int64)
 		return nil
 	}
 
-	timeout := millis(r.Body.(*kmsg.ProduceRequest).TimeoutMillis)
-	patience := min(max(timeout, leastProduceWait), maxTurnWait) - b.Clock.Now().Sub(r.Received)
+	patience := op.turnWait(records) - b.Clock.Now().Sub(r.Received)
 	owner := r.Conn.Owner()
 	turn := b.Engine.TakeTurn(p, engine.TurnRequest{Writer: writer, Owner: owner, Weight: weight, Patience: patience})
 	b.heavyWriters.count(r, t, weight, nowMs, turn.Waits())
@@ -43,6 +43,17 @@ func (op *produceOp) awaitTurn(t *Topic, partition int32, size int, nowMs int64)
 	r.block(begun) // If the connection stops, a batch with acks=0 must still be appended.
 	b.Stats.produceWaits.admission.Add(int64(b.Clock.Steady() - began))
 	return turn
+}
+
+// turnWait returns how long after the request's arrival a batch stops waiting. Without idempotence that is the client's
+// timeout, because a retry would store the batch twice.
+func (op *produceOp) turnWait(records []byte) time.Duration {
+	if len(records) >= batch.HeaderSize && batch.Batch(records).HasProducer() {
+		return maxTurnWait
+	}
+
+	timeout := millis(op.r.Body.(*kmsg.ProduceRequest).TimeoutMillis)
+	return min(max(timeout, leastProduceWait), maxTurnWait)
 }
 
 // end returns the offset after the batch, or 0 if the log has not grown.

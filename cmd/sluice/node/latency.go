@@ -91,15 +91,19 @@ func (w *writeWatch) slowedProblem(s *activity.Slowdown) host.Problem {
 		clients = append(clients, c.String())
 	}
 	if len(clients) > 0 {
-		text += "; the most bytes come from client " + strings.Join(clients, ", ")
+		text += "; the most bytes come from " + strings.Join(clients, ", ")
 	}
 	if len(s.Topics) > 0 {
 		text += ", and go to"
 	}
 
+	limit := `the client with "sluice quota set"`
+	if len(s.Clients) > 0 && s.Clients[0].Mirror != "" {
+		limit = `the mirror with "sluice mirror alter --throttle"`
+	}
+
 	return host.Problem{
 		Kind: "writes_slowed", Severity: host.Warning, Text: text, Topics: s.Topics,
-		Remedy: `nothing is needed for a temporary load, because light clients go first; otherwise ` + capacity +
-			`, or limit the client with "sluice quota set"`,
+		Remedy: `nothing is needed for a temporary load, because light clients go first; otherwise ` + capacity + ", or limit " + limit,
 	}
 }

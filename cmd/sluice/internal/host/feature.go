@@ -48,6 +48,8 @@ type Env struct {
 	EnsureTopic func(topic string) error
 	// AuthorizeGroupChange is api.Broker.AuthorizeGroupChange.
 	AuthorizeGroupChange func(audit.Actor, meta.AlterResource) (meta.AlterResource, error)
+	// CountMirrored is api.Broker.CountMirrored.
+	CountMirrored func(mirror, topic string, bytes int64, waits bool)
 
 	// Jobs takes the result of each attempt of a background job, unless that has a kind of problem of its own.
 	Jobs *jobs.Tracker

@@ -85,7 +85,7 @@ var sections = []struct {
 			Remedy: "Use a faster volume, or move other load off it. `sluice cluster latency` shows the effect."},
 		{Name: "writes_slowed", Severity: Warning, Readers: Administrators, HidesNames: true, Page: "operate/troubleshoot",
 			Cause: "For a quarter of the last 8 s, heavy writers have waited for the disk, for replication, or while a follower catches up. " +
-				"The problem names the heaviest clients and topics.",
+				"The problem names the heaviest clients, mirrors and topics.",
 			Remedy: "None for a temporary load. Otherwise add capacity, or set a quota."},
 		{Name: "writes_failing", Severity: Error, Readers: Public, Page: "operate/troubleshoot",
 			Cause:  "Appends to a partition have failed for 10 s.",

@@ -48,7 +48,7 @@ func (s *Slowdown) Text() string {
 
 	text := s.Cause
 	if len(s.Clients) > 0 {
-		text += ", client " + s.Clients[0].String()
+		text += ", " + s.Clients[0].String()
 	}
 	if len(s.Topics) > 0 {
 		text += ", topic " + wording.Escape(s.Topics[0])
@@ -56,16 +56,20 @@ func (s *Slowdown) Text() string {
 	return text
 }
 
-// HeavyClient is all connections that have the same names.
+// HeavyClient is all connections that have the same names, or a mirror.
 type HeavyClient struct {
 	Principal string `json:"principal"`
 	ClientID  string `json:"client_id"`
 	Address   string `json:"address"`
+	Mirror    string `json:"mirror,omitempty"`
 }
 
 // String escapes control characters.
 func (c HeavyClient) String() string {
-	return wording.Escape(fmt.Sprintf("%q of %s at %s", c.ClientID, c.Principal, c.Address))
+	if c.Mirror != "" {
+		return wording.Escape("mirror " + c.Mirror)
+	}
+	return wording.Escape(fmt.Sprintf("client %q of %s at %s", c.ClientID, c.Principal, c.Address))
 }
 
 // slowdownBetween returns nil unless writes were slowed between two samples.

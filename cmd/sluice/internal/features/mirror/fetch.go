@@ -338,6 +338,10 @@ func (c *copier) writeInTurn(ctx context.Context, t *task, batches []batch.Batch
 
 	turn := c.r.o.Engine.TakeTurn(t.p, request)
 	defer func() { turn.End(t.p.LogEnd()) }()
+	if turn != nil {
+		c.r.o.CountMirrored(t.mirror.Name, t.p.TP().Topic, request.Weight, turn.Waits())
+	}
+
 	if turn.Waits() { // The cursor has accepted the batches, so they are written even if ctx ends.
 		_ = async.AwaitErr(ctx, func(done func(error)) { turn.WhenBegun(func() { done(nil) }) })
 	}
