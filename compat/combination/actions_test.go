@@ -29,6 +29,7 @@ var onlineActions = []action{
 	{"produce invalid records", (*world).produceInvalid},
 	{"store outage", (*world).storeOutage},
 	{"pause uploads", (*world).pauseUploads},
+	{"bulk load", (*world).bulkLoad},
 }
 
 // offlineActions each end a round, when the clients have stopped and the queues have a backlog.

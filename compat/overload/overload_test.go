@@ -25,8 +25,14 @@ type rig struct {
 }
 
 func start(t *testing.T, brokers, partitions int) *rig {
+	r := startEmpty(t, brokers)
+	r.Sluice(fmt.Sprintf("topic create bulk -p %d -r %d", partitions, brokers))
+	return r
+}
+
+// startEmpty leaves the topic to the caller.
+func startEmpty(t *testing.T, brokers int) *rig {
 	s := site.Start(t, brokers, "sluice.wal.max.bytes=0", "sluice.balancer.enable=false")
-	s.Sluice(fmt.Sprintf("topic create bulk -p %d -r %d", partitions, brokers))
 	for _, b := range s.Brokers {
 		bubble.LimitDisk(b, "bulk", diskRate)
 	}
@@ -57,71 +63,103 @@ func (r *rig) begin(load overload.Load) (await func()) {
 
 	return func() {
 		r.Must(<-sent)
-		r.Eventually(func() error {
-			stored, err := overload.Stored(r.T.Context(), r.admin, "bulk")
-			if err == nil && stored != load.Records() {
-				err = fmt.Errorf("%d of %d records are stored", stored, load.Records())
-			}
-			return err
-		})
+		r.awaitStored("bulk", load.Records())
 	}
+}
+
+func (r *rig) awaitStored(topic string, records int64) {
+	r.Eventually(func() error {
+		stored, err := overload.Stored(r.T.Context(), r.admin, topic)
+		if err == nil && stored != records {
+			err = fmt.Errorf("%s has %d of %d records", topic, stored, records)
+		}
+		return err
+	})
 }
 
 func lasting(d time.Duration, clients, acks, batchBytes int) overload.Load {
 	return overload.Load{Clients: clients, Acks: acks, BatchBytes: batchBytes, RecordBytes: 15 << 10, Bytes: int64(d.Seconds() * diskRate)}
 }
 
+// besideApplication runs a job, which must not disturb the application, and returns its duration.
+func (r *rig) besideApplication(job func()) (took time.Duration) {
+	app := r.startApplication()
+	before := r.epochs()
+	seen := app.During(func() {
+		began := time.Now()
+		job()
+		took = time.Since(began)
+	})
+
+	if len(seen.Failures) > 0 {
+		r.T.Errorf("the application has failed: %v", seen.Failures)
+	}
+	if n := r.epochs().ChangedSince(before); n > 0 {
+		r.T.Errorf("%d partitions have had an election", n)
+	}
+
+	// A transaction is three commits in a row, and a job may wait for the acknowledgement of the one before.
+	for name, c := range map[string]struct {
+		overload.Latencies
+		limit time.Duration
+	}{
+		"events":       {seen.Events, time.Second},
+		"commits":      {seen.Commits, time.Second},
+		"jobs":         {seen.Jobs, 2 * time.Second},
+		"transactions": {seen.Transactions, 3 * time.Second},
+	} {
+		r.T.Logf("%s: %d, p50 %v, p99 %v", name, len(c.Latencies), c.Quantile(0.5), c.Quantile(0.99))
+		if len(c.Latencies) < 3 || c.Quantile(0.99) > c.limit {
+			r.T.Errorf("%s: too few, or a p99 above %v", name, c.limit)
+		}
+	}
+	return took
+}
+
 func TestBulkLoadDoesNotStallOthers(t *testing.T) {
 	const length = 6 * time.Second
 	for name, c := range map[string]struct {
-		brokers int
-		load    overload.Load
+		brokers    int
+		durability string
+		load       overload.Load
 	}{
-		"acks=0 on one broker":       {1, lasting(length, 1, 0, 1<<20)},
-		"acks=1":                     {3, lasting(length, 1, 1, 256<<10)},
-		"acks=all from many clients": {3, lasting(length, 40, -1, 64<<10)},
+		"acks=0 on one broker":       {1, "strict", lasting(length, 1, 0, 1<<20)},
+		"a relaxed topic":            {1, "relaxed", lasting(length, 2, -1, 1<<20)},
+		"acks=1":                     {3, "strict", lasting(length, 1, 1, 256<<10)},
+		"acks=all from many clients": {3, "strict", lasting(length, 40, -1, 64<<10)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				r := start(t, c.brokers, 3)
-				app := r.startApplication()
-				before := r.epochs()
-
-				var took time.Duration
-				seen := app.During(func() {
-					began := time.Now()
-					r.begin(c.load)()
-					took = time.Since(began)
-				})
-
-				if len(seen.Failures) > 0 {
-					t.Errorf("the application has failed: %v", seen.Failures)
-				}
-				if n := r.epochs().ChangedSince(before); n > 0 {
-					t.Errorf("%d partitions have had an election", n)
-				}
-				if took > length*5/4 {
+				r.Sluice("topic alter bulk -c sluice.durability=" + c.durability)
+				if took := r.besideApplication(func() { r.begin(c.load)() }); took > length*5/4 {
 					t.Errorf("the load took %v, and the disks need %v", took, length)
-				}
-
-				// A transaction is three commits in a row, and a job may wait for the acknowledgement of the one before.
-				for name, c := range map[string]struct {
-					overload.Latencies
-					limit time.Duration
-				}{
-					"events":       {seen.Events, time.Second},
-					"commits":      {seen.Commits, time.Second},
-					"jobs":         {seen.Jobs, 2 * time.Second},
-					"transactions": {seen.Transactions, 3 * time.Second},
-				} {
-					t.Logf("%s: %d, p50 %v, p99 %v", name, len(c.Latencies), c.Quantile(0.5), c.Quantile(0.99))
-					if len(c.Latencies) < 3 || c.Quantile(0.99) > c.limit {
-						t.Errorf("%s: too few, or a p99 above %v", name, c.limit)
-					}
 				}
 			})
 		})
 	}
+}
+
+// TestBacklogBeyondTheTimeout has more in flight than the disk takes within the clients' timeout of 10 s.
+func TestBacklogBeyondTheTimeout(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, 12)
+		bubble.LimitDisk(r.Brokers[0], "bulk", diskRate/4)
+		r.besideApplication(func() { r.begin(lasting(4*time.Second, 32, -1, 256<<10))() })
+	})
+}
+
+func TestRelaxedLoadAloneIsNotSlowed(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, 1)
+		r.Sluice("topic alter bulk -c sluice.durability=relaxed")
+
+		began := time.Now()
+		r.begin(lasting(2*time.Second, 1, -1, 1<<20))()
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the load took %v, although nobody waits for its syncs", took)
+		}
+	})
 }
 
 func TestOperatorSeesWhoIsSlowed(t *testing.T) {
