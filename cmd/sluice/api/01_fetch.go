@@ -46,7 +46,7 @@ func (b *Broker) fetch(r *Request) {
 	if req.Rack != "" && req.Rack != cfg.Rack {
 		op.crossRack = b.crossRackCounter(cfg.Rack, req.Rack)
 		if cfg.SelectByRack {
-			op.near = b.inRack(r.Conn, req.Rack)
+			op.near = op.candidates(req.Rack)
 		}
 	}
 	if op.overQuota = r.overFetchQuota(); op.overQuota {

@@ -141,14 +141,11 @@ func (b *Broker) registered(c *server.Conn) []brokerAddress {
 	return all
 }
 
-// inRack gives the brokers of a rack that a client on this connection can reach, except those that are stopping.
+// inRack gives the brokers of a rack that a client on this connection can reach.
 func (b *Broker) inRack(c *server.Conn, rack string) []kafkaproto.NodeID {
 	var all []kafkaproto.NodeID
 	for _, n := range b.nodes(c) {
-		if n.rack == nil || *n.rack != rack {
-			continue
-		}
-		if registered := b.Controller.Image().Node(kafkaproto.NodeID(n.id)); registered != nil && !registered.Stopping {
+		if n.rack != nil && *n.rack == rack {
 			all = append(all, kafkaproto.NodeID(n.id))
 		}
 	}

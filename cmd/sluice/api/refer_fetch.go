@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,9 +23,23 @@ var errOutdatedReplica = kafkaproto.Faultf(kerr.NotLeaderForPartition,
 var errHandedOver = kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker is stopping")
 
 // stopping reports whether this broker has announced its shutdown.
-func (b *Broker) stopping() bool {
-	self := b.Controller.Image().Node(b.NodeID)
-	return self != nil && self.Stopping
+func (b *Broker) stopping() bool { return b.announcedStop(b.NodeID) }
+
+func (b *Broker) announcedStop(id kafkaproto.NodeID) bool {
+	n := b.Controller.Image().Node(id)
+	return n != nil && n.Stopping
+}
+
+// candidates returns the brokers to which a leader may send the consumer of a rack, or nil.
+func (op *fetchOp) candidates(rack string) []kafkaproto.NodeID {
+	near := op.b.inRack(op.r.Conn, rack)
+	if op.keepsReplica {
+		near = slices.DeleteFunc(near, op.b.announcedStop)
+	}
+	if len(near) == 0 {
+		return nil
+	}
+	return near
 }
 
 // leaderBeforeStop returns the leader as the preferred replica for a consumer that would not leave this follower once it
