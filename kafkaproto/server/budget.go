@@ -33,6 +33,7 @@ type budget struct {
 type lease struct {
 	account *memory.Account // of the frame's connection
 	held    int64
+	yields  bool // other frames of its owner may pass it, for a part of its patience
 	parked  bool
 	ended   bool
 }
@@ -41,6 +42,7 @@ type lease struct {
 type claim struct {
 	l       *lease
 	n       int64
+	due     time.Time // its place among its owner's frames of the same class
 	granted chan struct{}
 }
 
@@ -65,7 +67,10 @@ func (b *budget) grow(l *lease, n int64, always bool, quit <-chan struct{}, pati
 		b.mu.Unlock()
 		return true
 	}
-	c := &claim{l: l, n: n, granted: make(chan struct{})}
+	c := &claim{l: l, n: n, due: time.Now(), granted: make(chan struct{})}
+	if l.yields {
+		c.due = c.due.Add(patience / frameWaits)
+	}
 	b.mu.line = append(b.mu.line, c)
 	b.advanceLocked()
 	b.mu.Unlock()
@@ -153,11 +158,11 @@ func (b *budget) advanceLocked() {
 	}
 }
 
-// compare puts an owner's small frames before its large ones. Those of a bulk load can fill the budget while they wait
-// in their handlers, and the same owner's light clients must not queue behind them.
+// compare puts an owner's small frames first, and those that yield last. The frames of a bulk load can
+// fill the budget while they wait in their handlers, and the same owner's light clients must not queue behind them.
 func (c *claim) compare(other *claim) int {
 	large := func(c *claim) int64 { return min(max(c.n-smallFrame, 0), 1) }
-	return cmp.Or(c.l.account.Compare(other.l.account), cmp.Compare(large(c), large(other)))
+	return cmp.Or(c.l.account.Compare(other.l.account), cmp.Compare(large(c), large(other)), c.due.Compare(other.due))
 }
 
 // displaces reports whether the slow sender of l must give way to another owner: to one that holds less, or, if it has

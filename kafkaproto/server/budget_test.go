@@ -130,6 +130,34 @@ func TestSmallFramePassesItsOwnersLargeOnes(t *testing.T) {
 	})
 }
 
+func TestBulkFrameYieldsForALimitedTime(t *testing.T) {
+	const large, patience = 1 << 20, frameWaits * time.Minute
+	for waited, bulkFirst := range map[time.Duration]bool{59 * time.Second: false, 61 * time.Second: true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &budget{limit: large}
+			one := lease{account: b.open(user(1))}
+			over, bulk, other := one, one, one
+			bulk.yields = true
+			b.grow(&over, large, false, nil, patience, noWait)
+
+			served := make(chan *lease, 2)
+			for _, l := range []*lease{&bulk, &other} {
+				go func() {
+					b.grow(l, large, false, nil, patience, noWait)
+					served <- l
+					b.end(l)
+				}()
+				time.Sleep(waited)
+			}
+
+			b.end(&over)
+			if got := <-served == &bulk; got != bulkFirst {
+				t.Errorf("after %v, the bulk frame is first: %t", waited, got)
+			}
+		})
+	}
+}
+
 // TestBudgetLineLeft: nobody passes the line, and who leaves it lets the next one up.
 func TestBudgetLineLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

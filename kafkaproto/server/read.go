@@ -24,6 +24,8 @@ const (
 	slowFrame = 2 * time.Second
 	// frameWaits is the longest wait for a frame's memory, as a multiple of StallTimeout.
 	frameWaits = 4
+	// bulkGap is the longest pause between two large frames of a bulk load.
+	bulkGap = time.Second
 	// readMin and readMax bound the read-ahead buffer. It doubles when a read fills it.
 	readMin = 4 << 10
 	readMax = 32 << 10
@@ -85,7 +87,7 @@ func (c *Conn) nextFrame() (*Request, error) {
 	if err := c.gate(); err != nil {
 		return nil, err
 	}
-	r := &Request{Conn: c, lease: lease{account: c.in.account}}
+	r := &Request{Conn: c, lease: lease{account: c.in.account, yields: c.in.continuesBulk(size)}}
 	buf, err := c.readBody(r, size)
 	c.in.arriving = nil
 	if err != nil {
@@ -110,6 +112,11 @@ func (c *Conn) nextFrame() (*Request, error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+// continuesBulk reports whether a frame is large, and closely follows another large one.
+func (f *frameReader) continuesBulk(size int) bool {
+	return size > smallFrame && f.last > smallFrame && time.Since(f.since) < bulkGap
 }
 
 // readSize reads and judges the four bytes in front of a frame.
