@@ -26,6 +26,9 @@ func (e *Engine) Weigh(w *Writer, size int, nowMs int64) (weight int64) {
 	return w.meter.Add(size)
 }
 
+// Owe adds to the weight of the next batch, because the last one took more bytes in the log than Weigh was told.
+func (w *Writer) Owe(bytes int) { w.meter.Owe(bytes) }
+
 // TurnRequest describes the append that a Turn is for.
 type TurnRequest struct {
 	Writer *Writer

@@ -116,6 +116,7 @@ type written struct {
 	res        engine.AppendResult
 	logStart   kafkaproto.Offset // -1: the log was not looked at
 	appendTime int64
+	grown      int // by the topic's compression.type
 	err        error
 	perRecord  []batch.RecordError
 }
@@ -136,6 +137,9 @@ func (op *produceOp) appendTo(
 		return 0
 	}
 	op.settle(rp, t, w)
+	if w.grown > 0 {
+		op.r.Info().writer.Owe(w.grown)
+	}
 	return w.end()
 }
 
@@ -180,6 +184,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	}
 	op.b.Stats.produced(t, len(records), int(adm.Batch.Count()))
 	w.logStart = w.res.LogStart
+	w.grown = len(adm.Batch) - len(records)
 	if w.res.Duplicate {
 		t.Stats.DuplicateBatches.Add(1)
 		w.appendTime = w.res.AppendTime

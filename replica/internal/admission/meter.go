@@ -32,6 +32,9 @@ func (m *Meter) Add(size int) int64 {
 	return owed
 }
 
+// Owe adds bytes to the next ticket.
+func (m *Meter) Owe(bytes int) { m.owed += int64(bytes) }
+
 // AddRelaxed takes a result of Add for a relaxed log, and returns the size of the ticket that it needs, or 0.
 func (m *Meter) AddRelaxed(size int64) int64 {
 	m.relaxed += size
