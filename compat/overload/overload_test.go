@@ -31,8 +31,8 @@ func start(t *testing.T, brokers, partitions int) *rig {
 }
 
 // startEmpty leaves the topic to the caller.
-func startEmpty(t *testing.T, brokers int) *rig {
-	s := site.Start(t, brokers, "sluice.wal.max.bytes=0", "sluice.balancer.enable=false")
+func startEmpty(t *testing.T, brokers int, overrides ...string) *rig {
+	s := site.Start(t, brokers, append(overrides, "sluice.wal.max.bytes=0", "sluice.balancer.enable=false")...)
 	for _, b := range s.Brokers {
 		bubble.LimitDisk(b, "bulk", diskRate)
 	}
