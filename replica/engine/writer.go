@@ -88,7 +88,7 @@ func (e *Engine) ticketSize(p *Partition, r TurnRequest) int64 {
 	case !p.Relaxed():
 		return r.Weight
 	case e.store.SyncsAwaited():
-		return r.Writer.meter.AddRelaxed(r.Weight)
+		return r.Writer.meter.AddRelaxed(e.clock.Steady(), r.Weight)
 	}
 	return 0
 }

@@ -148,3 +148,17 @@ func TestSlowWriterPassesAFullWindow(t *testing.T) {
 		t.Error("a writer passes again at once")
 	}
 }
+
+func TestOnlyBurstsOnRelaxedLogsTakeTickets(t *testing.T) {
+	const size, batches = 64 << 10, 160
+	for interval, want := range map[time.Duration]int64{ms: size * batches, 50 * ms: 0} {
+		var m Meter
+		var tickets int64
+		for i := range time.Duration(batches) {
+			tickets += m.AddRelaxed(i*interval, size)
+		}
+		if tickets != want {
+			t.Errorf("with a batch every %v, the tickets have %d bytes, want %d", interval, tickets, want)
+		}
+	}
+}

@@ -7,6 +7,8 @@ const (
 	Quantum = 4 << 10
 	// relaxedQuantum is the size of the smallest ticket for relaxed logs. It is large, because each starts a sync.
 	relaxedQuantum = 1 << 20
+	// relaxedBurst is the time within which a writer must reach it. Slower writers are cheaper with the periodic sync.
+	relaxedBurst = 250 * time.Millisecond
 	// batchOverhead is what a batch costs beside its bytes, in Raft, the indexes and the write-ahead log.
 	batchOverhead = 256
 )
@@ -15,9 +17,15 @@ const (
 // the last one takes a ticket for all. The zero value is ready, and only the writer uses it.
 type Meter struct {
 	owed      int64
-	relaxed   int64 // the tickets for relaxed logs that were put off
-	calm      bool  // it has written since its last wait
+	relaxed   burst
+	calm      bool // it has written since its last wait
 	calmSince time.Duration
+}
+
+// burst is what a writer has added to relaxed logs without a ticket.
+type burst struct {
+	since time.Duration
+	bytes int64
 }
 
 // Add counts a batch, and returns the size of the ticket that it needs, or 0.
@@ -36,14 +44,19 @@ func (m *Meter) Add(size int) int64 {
 func (m *Meter) Owe(bytes int) { m.owed += int64(bytes) }
 
 // AddRelaxed takes a result of Add for a relaxed log, and returns the size of the ticket that it needs, or 0.
-func (m *Meter) AddRelaxed(size int64) int64 {
-	m.relaxed += size
-	if m.relaxed < relaxedQuantum {
+func (m *Meter) AddRelaxed(now time.Duration, size int64) int64 {
+	r := &m.relaxed
+	if r.bytes == 0 || now-r.since > relaxedBurst {
+		*r = burst{since: now}
+	}
+
+	r.bytes += size
+	if r.bytes < relaxedQuantum {
 		return 0
 	}
 
-	owed := m.relaxed
-	m.relaxed = 0
+	owed := r.bytes
+	r.bytes = 0
 	return owed
 }
 
