@@ -177,11 +177,14 @@ func (c *Committer) addLocked(m *Member) {
 
 // Defer notes the log for AddDeferred. It returns true for the first call since the log's last round.
 func (c *Committer) Defer(m *Member) bool {
-	if !m.deferred.CompareAndSwap(false, true) {
+	if m.deferred.Load() {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if m.deferred.Swap(true) { // Under mu, so that AddDeferred finds each log whose flag its caller has seen.
+		return false
+	}
 	c.mu.deferred = append(c.mu.deferred, m)
 	return true
 }
