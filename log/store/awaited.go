@@ -2,7 +2,7 @@ package store
 
 import "sync/atomic"
 
-// awaitedForMs is how long the syncs count as awaited after an append to a user's strict or replicated log.
+// awaitedForMs is how long the syncs count as awaited after an append to a user's log that waits for one.
 const awaitedForMs = 3000
 
 // awaitedSyncs remembers whether producers wait for the syncs of this disk. Times are those of Store.steady.
@@ -15,7 +15,7 @@ func (a *awaitedSyncs) note(nowMs int64) {
 	}
 }
 
-// SyncsAwaited reports whether a user's strict or replicated log has had an append in the last three seconds.
+// SyncsAwaited reports whether an append to a user's log has waited for its sync in the last three seconds.
 func (s *Store) SyncsAwaited() bool { return s.steady.Millis() < s.committer.awaited.untilMs.Load() }
 
 // SyncRelaxed starts the sync of the relaxed logs now, instead of at its interval.
