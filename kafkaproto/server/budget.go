@@ -9,6 +9,9 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
+// smallFrameShare is the inverse of the part of the budget that large frames leave free.
+const smallFrameShare = 32
+
 // budget bounds the bytes of all frame buffers. It serves owners in the order of a memory.Ledger, and one owner holds at
 // most memory.OwnerLimit. Two exceptions keep the line moving:
 //
@@ -33,6 +36,7 @@ type budget struct {
 type lease struct {
 	account *memory.Account // of the frame's connection
 	held    int64
+	large   bool // the whole frame is above smallFrame
 	yields  bool // other frames of its owner may pass it, for a part of its patience
 	parked  bool
 	ended   bool
@@ -111,7 +115,11 @@ func (b *budget) fitsLocked(l *lease, n int64) bool {
 			own -= over.held
 		}
 	}
-	if used+n <= b.limit && own+n <= memory.OwnerLimit(b.limit) {
+	limit := b.limit
+	if l.large { // Frames that wait for admission all end late, so they must leave room for small ones.
+		limit -= limit / smallFrameShare
+	}
+	if used+n <= limit && own+n <= memory.OwnerLimit(limit) {
 		return true
 	}
 	if b.mu.overdrawn == nil {
@@ -161,7 +169,12 @@ func (b *budget) advanceLocked() {
 // compare puts an owner's small frames first, and those that yield last. The frames of a bulk load can
 // fill the budget while they wait in their handlers, and the same owner's light clients must not queue behind them.
 func (c *claim) compare(other *claim) int {
-	large := func(c *claim) int64 { return min(max(c.n-smallFrame, 0), 1) }
+	large := func(c *claim) int {
+		if c.l.large || c.n > smallFrame {
+			return 1
+		}
+		return 0
+	}
 	return cmp.Or(c.l.account.Compare(other.l.account), cmp.Compare(large(c), large(other)), c.due.Compare(other.due))
 }
 

@@ -130,6 +130,24 @@ func TestSmallFramePassesItsOwnersLargeOnes(t *testing.T) {
 	})
 }
 
+func TestLargeFramesLeaveRoomForSmallOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 16 << 20
+		b := &budget{limit: limit}
+		account := b.open(user(1))
+		quit := make(chan struct{})
+		defer close(quit)
+		for range limit / smallFrame { // Each large frame begins with a claim of this size.
+			go b.grow(&lease{account: account, large: true}, smallFrame, false, quit, time.Hour, noWait)
+		}
+		synctest.Wait()
+
+		if !b.grow(&lease{account: account}, smallFrame, false, nil, time.Second, noWait) {
+			t.Error("the small frame waits for the end of a large one")
+		}
+	})
+}
+
 func TestBulkFrameYieldsForALimitedTime(t *testing.T) {
 	const large, patience = 1 << 20, frameWaits * time.Minute
 	for waited, bulkFirst := range map[time.Duration]bool{59 * time.Second: false, 61 * time.Second: true} {

@@ -87,7 +87,7 @@ func (c *Conn) nextFrame() (*Request, error) {
 	if err := c.gate(); err != nil {
 		return nil, err
 	}
-	r := &Request{Conn: c, lease: lease{account: c.in.account, yields: c.in.continuesBulk(size)}}
+	r := &Request{Conn: c, lease: lease{account: c.in.account, large: size > smallFrame, yields: c.in.continuesBulk(size)}}
 	buf, err := c.readBody(r, size)
 	c.in.arriving = nil
 	if err != nil {
