@@ -9,7 +9,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
-// smallFrameShare is the inverse of the part of the budget that large frames leave free.
+// smallFrameShare is the inverse of the part by which small frames may exceed the budget.
 const smallFrameShare = 32
 
 // budget bounds the bytes of all frame buffers. It serves owners in the order of a memory.Ledger, and one owner holds at
@@ -36,7 +36,7 @@ type budget struct {
 type lease struct {
 	account *memory.Account // of the frame's connection
 	held    int64
-	large   bool // the whole frame is above smallFrame
+	small   bool // the whole frame has at most smallFrame
 	yields  bool // other frames of its owner may pass it, for a part of its patience
 	parked  bool
 	ended   bool
@@ -116,8 +116,8 @@ func (b *budget) fitsLocked(l *lease, n int64) bool {
 		}
 	}
 	limit := b.limit
-	if l.large { // Frames that wait for admission all end late, so they must leave room for small ones.
-		limit -= limit / smallFrameShare
+	if l.small { // Large frames that wait for admission all end late, and free nothing meanwhile.
+		limit += limit / smallFrameShare
 	}
 	if used+n <= limit && own+n <= memory.OwnerLimit(limit) {
 		return true
@@ -169,13 +169,18 @@ func (b *budget) advanceLocked() {
 // compare puts an owner's small frames first, and those that yield last. The frames of a bulk load can
 // fill the budget while they wait in their handlers, and the same owner's light clients must not queue behind them.
 func (c *claim) compare(other *claim) int {
-	large := func(c *claim) int {
-		if c.l.large || c.n > smallFrame {
-			return 1
-		}
-		return 0
+	return cmp.Or(c.l.account.Compare(other.l.account), cmp.Compare(c.class(), other.class()), c.due.Compare(other.due))
+}
+
+// class ranks small frames, then the beginnings of large ones, and then the rest.
+func (c *claim) class() int {
+	switch {
+	case c.n > smallFrame:
+		return 2
+	case !c.l.small:
+		return 1
 	}
-	return cmp.Or(c.l.account.Compare(other.l.account), cmp.Compare(large(c), large(other)), c.due.Compare(other.due))
+	return 0
 }
 
 // displaces reports whether the slow sender of l must give way to another owner: to one that holds less, or, if it has

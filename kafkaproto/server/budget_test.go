@@ -130,7 +130,7 @@ func TestSmallFramePassesItsOwnersLargeOnes(t *testing.T) {
 	})
 }
 
-func TestLargeFramesLeaveRoomForSmallOnes(t *testing.T) {
+func TestSmallFramePassesAFullBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 16 << 20
 		b := &budget{limit: limit}
@@ -138,11 +138,11 @@ func TestLargeFramesLeaveRoomForSmallOnes(t *testing.T) {
 		quit := make(chan struct{})
 		defer close(quit)
 		for range limit / smallFrame { // Each large frame begins with a claim of this size.
-			go b.grow(&lease{account: account, large: true}, smallFrame, false, quit, time.Hour, noWait)
+			go b.grow(&lease{account: account}, smallFrame, false, quit, time.Hour, noWait)
 		}
 		synctest.Wait()
 
-		if !b.grow(&lease{account: account}, smallFrame, false, nil, time.Second, noWait) {
+		if !b.grow(&lease{account: account, small: true}, smallFrame, false, nil, time.Second, noWait) {
 			t.Error("the small frame waits for the end of a large one")
 		}
 	})

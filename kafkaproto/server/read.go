@@ -80,14 +80,20 @@ type frameReader struct {
 
 // nextFrame reads one frame. It waits where the connection or the broker has no room for it.
 func (c *Conn) nextFrame() (*Request, error) {
+	var ready time.Time // after the previous frame's handler, whose wait is no pause of the client
+	if c.in.last > smallFrame {
+		ready = time.Now()
+	}
+
 	size, err := c.readSize()
 	if err != nil {
 		return nil, err
 	}
+	yields := c.in.continuesBulk(size, ready)
 	if err := c.gate(); err != nil {
 		return nil, err
 	}
-	r := &Request{Conn: c, lease: lease{account: c.in.account, large: size > smallFrame, yields: c.in.continuesBulk(size)}}
+	r := &Request{Conn: c, lease: lease{account: c.in.account, small: size <= smallFrame, yields: yields}}
 	buf, err := c.readBody(r, size)
 	c.in.arriving = nil
 	if err != nil {
@@ -115,8 +121,8 @@ func (c *Conn) nextFrame() (*Request, error) {
 }
 
 // continuesBulk reports whether a frame is large, and closely follows another large one.
-func (f *frameReader) continuesBulk(size int) bool {
-	return size > smallFrame && f.last > smallFrame && time.Since(f.since) < bulkGap
+func (f *frameReader) continuesBulk(size int, ready time.Time) bool {
+	return size > smallFrame && f.last > smallFrame && time.Since(ready) < bulkGap
 }
 
 // readSize reads and judges the four bytes in front of a frame.
