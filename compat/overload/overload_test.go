@@ -144,8 +144,7 @@ func TestBulkLoadDoesNotStallOthers(t *testing.T) {
 func TestBacklogBeyondTheTimeout(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := start(t, 1, 12)
-		bubble.LimitDisk(r.Brokers[0], "bulk", diskRate/2)
-		r.besideApplication(func() { r.begin(lasting(8*time.Second, 32, -1, 128<<10))() })
+		r.besideApplication(func() { r.begin(lasting(14*time.Second, 32, -1, 256<<10))() })
 	})
 }
 

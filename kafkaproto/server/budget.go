@@ -172,10 +172,10 @@ func (c *claim) compare(other *claim) int {
 	return cmp.Or(c.l.account.Compare(other.l.account), cmp.Compare(c.class(), other.class()), c.due.Compare(other.due))
 }
 
-// class ranks small frames, then the beginnings of large ones, and then the rest.
+// class ranks small frames, then the beginnings of large ones that do not yield, and then the rest.
 func (c *claim) class() int {
 	switch {
-	case c.n > smallFrame:
+	case c.n > smallFrame, c.l.yields:
 		return 2
 	case !c.l.small:
 		return 1
