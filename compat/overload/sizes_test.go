@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
@@ -16,7 +17,7 @@ func TestRareLargeRecordPassesAFullRequestMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := startEmpty(t, 1, "queued.max.request.bytes=4194304")
 		r.Sluice("topic create bulk -p 1")
-		r.Sluice("topic create documents -p 1")
+		r.Sluice("topic create documents -p 1 -c sluice.durability=relaxed") // Its records then wait only for memory.
 		bubble.LimitDisk(r.Brokers[0], "bulk", diskRate/4)
 
 		light := r.Connect(kgo.DefaultProduceTopic("documents"), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -27,8 +28,15 @@ func TestRareLargeRecordPassesAFullRequestMemory(t *testing.T) {
 		}
 		write()
 
-		await := r.begin(lasting(5*time.Second, 60, -1, 256<<10))
-		time.Sleep(6 * time.Second) // Each connection of the load has had a turn.
+		const clients = 60
+		await := r.begin(lasting(5*time.Second, clients, -1, 256<<10))
+		began := time.Now()
+		r.Poll("each client of the load to have had a turn", func() bool {
+			producers, err := r.admin.DescribeProducers(t.Context(), kadm.TopicsSet{"bulk": {0: {}}})
+			return err == nil && len(producers.SortedProducers()) == clients
+		})
+		t.Logf("the first round took %v", time.Since(began))
+
 		for range 3 {
 			took := write()
 			t.Logf("the record took %v", took)
