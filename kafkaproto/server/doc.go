@@ -22,7 +22,8 @@
 //	    twice what has arrived, or a size that this connection has filled before.
 //	N4  Frame buffers of all connections stay within Options.InflightBytes, plus one frame that may
 //	    overdraw (so that no two half-read frames wait for each other) and one small frame per
-//	    connection (so that small requests always pass). Owners share them fairly, and a slow sender
+//	    connection (so that small requests always pass). Small frames may also exceed it by 1/32,
+//	    for connections with requests under way. Owners share them fairly, and a slow sender
 //	    gives way to frames that wait.
 //	N5  The reader holds back no finished answer while it waits: it flushes before each wait.
 //	N6  A peer that neither sends nor takes bytes is closed: idle, stalled frame, stuck write.
