@@ -43,8 +43,9 @@ type inbound struct {
 	bytes int
 
 	out struct {
-		sync.Mutex // held over a write
-		w          *frameWriter
+		// writing is held over a write. Unlike a sync.Mutex, it lets testing/synctest advance time while the write blocks.
+		writing chan struct{}
+		w       *frameWriter
 	}
 	mu struct {
 		sync.Mutex
@@ -57,6 +58,7 @@ type inbound struct {
 func (in *inbound) serve() {
 	t := in.t
 	if !in.role.data() {
+		in.out.writing = make(chan struct{}, 1)
 		in.out.w = newFrameWriter(in.conn, t.guard(in.conn))
 		in.out.w.sent = &in.traffic.sent
 	}
@@ -206,8 +208,9 @@ func (in *inbound) frame(fr frame) error {
 
 // write sends one frame to who dialled.
 func (in *inbound) write(b []byte) error {
-	in.out.Lock()
-	defer in.out.Unlock()
+	in.out.writing <- struct{}{}
+	defer func() { <-in.out.writing }()
+
 	err := in.out.w.frame(b)
 	if err == nil {
 		err = in.out.w.flush()

@@ -346,3 +346,24 @@ func (t *TCP) budgetIsFree() bool {
 	t.budget.Release(t.opt.ReceiveBytes)
 	return true
 }
+
+// TestUnreadResponsesEndTheConnection has a response that waits for the write of another, while time must pass.
+func TestUnreadResponsesEndTheConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ln := pipeNode(t, &recorder{})
+		defer func() { _ = n.Close() }()
+		c := member(t, ln, roleControl, 1)
+		defer func() { _ = c.Close() }()
+
+		for id := range uint64(2) {
+			if _, err := c.Write(idFrame(kindCall, id, []byte{0, 1}, nil)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		time.Sleep(stallTime + time.Second)
+		if open(c) {
+			t.Error("the connection is still open")
+		}
+	})
+}
