@@ -211,7 +211,7 @@ var logKeys = []Key{
 	},
 	{
 		Name: "auto.leader.rebalance.enable", Type: Bool, Default: "true",
-		Doc: "Whether leadership returns to the preferred replica once it has caught up, at least ten seconds " +
+		Doc: "Whether leadership returns to the preferred replica once its broker has caught up, at least ten seconds " +
 			"after the last leader change.",
 	},
 	{

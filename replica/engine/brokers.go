@@ -35,7 +35,12 @@ func (e *Engine) isDead(n kafkaproto.NodeID) bool {
 }
 
 // BrokerUp tells that a broker lives.
-func (e *Engine) BrokerUp(n kafkaproto.NodeID) { e.setUp(n, true) }
+func (e *Engine) BrokerUp(n kafkaproto.NodeID) {
+	if e.isDead(n) {
+		e.rejoining.begin(n)
+	}
+	e.setUp(n, true)
+}
 
 // BrokerDown tells that a broker is dead, or cannot be reached. What is to be done about it, and how
 // fast, is said by Campaign and Wake.

@@ -107,6 +107,7 @@ type Engine struct {
 	ticking      tickingGroups
 	brokers      brokers
 	turns        turns
+	rejoining    rejoining
 	distances    distances
 	windows      windows
 	admitter     admitter

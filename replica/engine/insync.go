@@ -80,6 +80,9 @@ func (r *replicated) lookAtLag(after *after) {
 			}
 			f.goal = logEnd{index: last, tick: r.ticks}
 		}
+		if known && r.isLate(id, &p) {
+			r.e.rejoining.noteLate(node)
+		}
 		if id == r.self || p.Active {
 			f.heardAt = r.ticks
 		}

@@ -31,15 +31,25 @@ func (r *replicated) couldLead(m Replica) bool {
 	return m.ID != r.self && !m.Learner && !r.followers.get(m.ID).unfit && r.e.lives(m.Node) && r.hasRoom(m.Node)
 }
 
-// yields reports whether a replica that is to lead instead of this one could. The caller holds mu and leads.
-func (r *replicated) yields() bool { return slices.ContainsFunc(r.ahead(), r.couldLead) }
+// mayReturnTo is couldLead for a transfer that nobody has requested.
+func (r *replicated) mayReturnTo(m Replica) bool {
+	return r.couldLead(m) && !r.e.rejoining.holds(m.Node, r)
+}
 
-// firstReady returns the first of the replicas that can take over now, or 0. The caller holds mu and leads.
-func (r *replicated) firstReady(replicas []Replica) uint64 {
+// yields reports whether a replica that is to lead instead of this one could. The caller holds mu and leads.
+func (r *replicated) yields() bool {
+	if r.ticks-r.ledSince < returnTicks { // These ticks must pass also while that broker is rejoining.
+		return slices.ContainsFunc(r.ahead(), r.couldLead)
+	}
+	return slices.ContainsFunc(r.ahead(), r.mayReturnTo)
+}
+
+// firstReady returns the first of the eligible replicas that can take over now, or 0. The caller holds mu and leads.
+func (r *replicated) firstReady(replicas []Replica, eligible func(Replica) bool) uint64 {
 	for _, m := range replicas {
 		// When a whole rack shuts down, its brokers must not pass leadership to each other.
 		stopping := r.ranked.Load() && r.e.isStopping(m.Node)
-		if stopping || !r.couldLead(m) {
+		if stopping || !eligible(m) {
 			continue
 		}
 
@@ -59,7 +69,7 @@ func (r *replicated) giveBack() {
 	if !r.reported || r.ticks-r.ledSince < returnTicks {
 		return
 	}
-	to := r.firstReady(r.ahead())
+	to := r.firstReady(r.ahead(), r.mayReturnTo)
 	if to == 0 {
 		return
 	}

@@ -165,7 +165,7 @@ func (r *replicated) caughtUp(ids []uint64) bool {
 // first, when it has nearly everything. Among ranked replicas that have both, the order alone decides.
 func (r *replicated) successor() uint64 {
 	if r.ranked.Load() {
-		if id := r.firstReady(r.target); id != 0 {
+		if id := r.firstReady(r.target, r.couldLead); id != 0 {
 			return id
 		}
 	}

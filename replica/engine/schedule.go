@@ -72,6 +72,7 @@ func (e *Engine) ticked() {
 // Tick lets one tick pass in every group that is not quiet.
 func (e *Engine) Tick() {
 	e.tickTurns()
+	e.tickRejoining()
 	e.windows.tick()
 	active := e.ticking.list()
 	if e.sched.manual {
