@@ -17,7 +17,7 @@ func TestRareLargeRecordPassesAFullRequestMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := startEmpty(t, 1, "queued.max.request.bytes=4194304")
 		r.Sluice("topic create bulk -p 1")
-		r.Sluice("topic create documents -p 1 -c sluice.durability=relaxed") // Its records then wait only for memory.
+		r.Sluice("topic create documents -p 1")
 		bubble.LimitDisk(r.Brokers[0], "bulk", diskRate/4)
 
 		light := r.Connect(kgo.DefaultProduceTopic("documents"), kgo.ProducerBatchCompression(kgo.NoCompression()))

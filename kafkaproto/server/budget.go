@@ -38,6 +38,7 @@ type lease struct {
 	held    int64
 	small   bool // the whole frame has at most smallFrame
 	yields  bool // other frames of its owner may pass it, for a part of its patience
+	waited  bool // for memory; only the connection's reader uses it
 	parked  bool
 	ended   bool
 }
@@ -77,6 +78,7 @@ func (b *budget) grow(l *lease, n int64, always bool, quit <-chan struct{}, pati
 	}
 	b.mu.line = append(b.mu.line, c)
 	b.advanceLocked()
+	l.waited = true
 	b.mu.Unlock()
 
 	wait()
@@ -203,6 +205,10 @@ func (c *Conn) BudgetExhausted() bool {
 	defer b.mu.Unlock()
 	return len(b.mu.line) > 0
 }
+
+// Backlogged reports whether the frame belongs to a run of large ones, and has waited for Options.InflightBytes. The time
+// since the connection's last request is then no pause of its client. A handler calls it from Serve.
+func (r *Request) Backlogged() bool { return r.lease.yields && r.lease.waited }
 
 // ParkFrame reports whether a handler may keep the request's frame through a long wait. Such frames share a quarter of
 // Options.InflightBytes, until Recycle or the response. Any goroutine may call it, and more than once.

@@ -97,6 +97,7 @@ func (a *admitter) tick() {
 	o := admission.Observation{
 		SyncCost:  a.e.store.SyncCost(),
 		Bystander: a.bystander.Swap(false),
+		Rejoining: !a.e.rejoining.isEmpty(),
 		WallMs:    clock.Stamp(a.e.clock),
 	}
 

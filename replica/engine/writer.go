@@ -36,6 +36,8 @@ type TurnRequest struct {
 	Weight int64
 	// Patience is after how long the turn begins in any case.
 	Patience time.Duration
+	// Backlogged means that the broker has held back the writer since its last turn.
+	Backlogged bool
 }
 
 // Turn is the right to append to a partition. It begins when the disk and the followers have room, and is never denied.
@@ -70,6 +72,7 @@ func (e *Engine) TakeTurn(p *Partition, r TurnRequest) *Turn {
 	t.state.writers++
 	t.ticket.Log = &t.state.log
 	t.ticket.Deadline = now + r.Patience
+	t.ticket.Backlogged = r.Backlogged
 	if a.machine.Request(now, &t.ticket) {
 		return t
 	}

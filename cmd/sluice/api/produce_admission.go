@@ -28,9 +28,13 @@ func (op *produceOp) awaitTurn(t *Topic, partition int32, records []byte, nowMs 
 		return nil
 	}
 
-	patience := op.turnWait(records) - b.Clock.Now().Sub(r.Received)
-	owner := r.Conn.Owner()
-	turn := b.Engine.TakeTurn(p, engine.TurnRequest{Writer: writer, Owner: owner, Weight: weight, Patience: patience})
+	turn := b.Engine.TakeTurn(p, engine.TurnRequest{
+		Writer:     writer,
+		Owner:      r.Conn.Owner(),
+		Weight:     weight,
+		Patience:   op.turnWait(records) - b.Clock.Now().Sub(r.Received),
+		Backlogged: r.Backlogged(),
+	})
 	b.heavyWriters.count(r, t, weight, nowMs, turn.Waits())
 	if !turn.Waits() {
 		return turn

@@ -24,6 +24,7 @@ func classOf(now time.Duration, t *Ticket) class {
 	switch {
 	case t.Size >= largeTicket:
 		return large
+	case t.Backlogged:
 	case t.Size <= sparseTicket && w.hasWritten && float64(t.Size) <= sparseRate*(now-w.grantedAt).Seconds():
 		return sparse
 	}

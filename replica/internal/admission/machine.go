@@ -43,6 +43,8 @@ type Ticket struct {
 	Route    Route
 	Size     int64
 	Deadline time.Duration
+	// Backlogged means that the writer has waited elsewhere since its last ticket, which earns it no credit.
+	Backlogged bool
 	// Ready is for the caller, who finds the ticket in Granted.
 	Ready func()
 
@@ -68,6 +70,8 @@ type Observation struct {
 	Bystander bool
 	// Backlog is the committed bytes that running followers lack.
 	Backlog int64
+	// Rejoining means that a broker has come back lately, and has not caught up since.
+	Rejoining bool
 	// WallMs is the time since 1970.
 	WallMs int64
 }

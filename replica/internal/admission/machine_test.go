@@ -31,6 +31,7 @@ func (c *caller) request(t *rapid.T) {
 		Size:     rapid.SampledFrom([]int64{32 << 10, mib, 100 * mib}).Draw(t, "size"),
 		Deadline: c.now + 5*time.Second,
 	}
+	ticket.Backlogged = rapid.Bool().Draw(t, "backlogged")
 
 	if c.m.Request(c.now, ticket) {
 		c.granted = append(c.granted, ticket)
@@ -149,6 +150,40 @@ func TestSlowWriterPassesAFullWindow(t *testing.T) {
 	}
 }
 
+// The load's writers take turns at the request memory, so each is absent from the queue for most of the time.
+func TestBackloggedWritersEarnNoCredit(t *testing.T) {
+	const size, queued = 200 << 10, 8
+	m := New(0)
+	var granted []*Ticket
+	request := func(w *Writer, backlogged bool) bool {
+		ticket := &Ticket{Writer: w, Log: new(Log), Size: size, Deadline: time.Minute, Backlogged: backlogged}
+		passed := m.Request(0, ticket)
+		if passed {
+			granted = append(granted, ticket)
+		}
+		return passed
+	}
+
+	var heavy [100]Writer
+	waiting := 0
+	for i := range 3 * len(heavy) {
+		if !request(&heavy[i%len(heavy)], i >= len(heavy)) {
+			waiting++
+		}
+
+		for waiting > queued {
+			m.Cancel(0, granted[0])
+			served := m.Granted()
+			granted = append(granted[1:], served...)
+			waiting -= len(served)
+		}
+	}
+
+	if m.disk.light[small] > 0 || !request(new(Writer), false) {
+		t.Errorf("the load holds %d bytes of the allowance for light writers", m.disk.light[small])
+	}
+}
+
 func TestOnlyBurstsOnRelaxedLogsTakeTickets(t *testing.T) {
 	const size, batches = 64 << 10, 160
 	for interval, want := range map[time.Duration]int64{ms: size * batches, 50 * ms: 0} {
@@ -159,6 +194,20 @@ func TestOnlyBurstsOnRelaxedLogsTakeTickets(t *testing.T) {
 		}
 		if tickets != want {
 			t.Errorf("with a batch every %v, the tickets have %d bytes, want %d", interval, tickets, want)
+		}
+	}
+}
+
+func TestPausesThatDoNotHelpEnd(t *testing.T) {
+	for rejoining, want := range map[bool]time.Duration{false: 5 * time.Second, true: 33 * time.Second} {
+		var y yielding
+		var now time.Duration
+		for ; !y.resting && now < time.Hour; now += TickEvery {
+			y.tick(now, Observation{Backlog: 100 * mib, Rejoining: rejoining, WallMs: now.Milliseconds()}, true)
+		}
+
+		if now.Truncate(time.Second) != want {
+			t.Errorf("rejoining=%v: the pauses end after %v, want %v", rejoining, now, want)
 		}
 	}
 }

@@ -67,6 +67,9 @@ func (q *queue) enter(now time.Duration, t *Ticket) {
 	u.usedAt = now
 	u.share.catchUp(q.position)
 	t.Writer.share.catchUp(u.writers)
+	if t.Backlogged {
+		t.Writer.share.served = max(t.Writer.share.served, u.writers.served)
+	}
 }
 
 // spendCredit charges a ticket if it is sparse, or if its writer or its user has taken less than its share.

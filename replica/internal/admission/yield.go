@@ -16,6 +16,8 @@ const (
 	// Pauses that have not helped are a debt, which shrinks by 1/repayment of the time. They stop at maxDebt.
 	maxDebt   = 1500 * time.Millisecond
 	repayment = 32
+	// A broker that has just started is slow for some seconds, so only 1/rejoinDiscount of the pauses counts for it.
+	rejoinDiscount = 4
 )
 
 // yielding leaves a part of the time to followers that are behind. A load that fills the disks of a majority also fills
@@ -44,7 +46,10 @@ func (y *yielding) tick(now time.Duration, o Observation, slowed bool) {
 	y.trial.written += y.written
 	y.written = 0
 
-	if y.paused {
+	switch {
+	case y.paused && o.Rejoining:
+		y.debt += TickEvery / rejoinDiscount
+	case y.paused:
 		y.debt += TickEvery
 	}
 	y.debt = max(y.debt-TickEvery/repayment, 0)
