@@ -2,8 +2,12 @@ package tiering
 
 import (
 	"testing"
+	"time"
 
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
 )
 
 func TestAgedManifest(t *testing.T) {
@@ -33,4 +37,49 @@ func TestAgedManifest(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
+}
+
+// A rebuild prefers the newest objects, even if an earlier manifest shows them as garbage.
+func TestObjectOfARebuildWaitsForTheDeleteDelay(t *testing.T) {
+	const delay = 15 * time.Minute
+	withRig(t, nil, func(r *rig) {
+		old := r.uploadAndEvict()
+		r.remote.Store(&config.Remote{UploadInterval: interval, DeleteDelay: delay})
+		in, err := remote.MergeInput(r.t.Context(), r.bucket, prefix, old.Objects[:2])
+		r.must(err)
+		stray, err := remote.PutObject(r.t.Context(), r.bucket, prefix, bucket.Name{Term: old.Name.Term, Counter: 1000}, in)
+		r.must(err)
+
+		r.restart()
+		r.produce(1)
+		r.awaitUpload(2 * interval)
+		aged := Aged{Manifest: r.pointer().Manifest}
+		agedAt := time.Now().Add(delay)
+		time.Sleep(delay / 2)
+
+		r.produce(1)
+		r.awaitUpload(2 * interval)
+		lost := r.pointer().Manifest
+		r.bucket.SetObject(prefix.ManifestKey(lost), nil)
+		r.restart()
+		r.await(5*maxBackoff, "the rebuild", func() bool { return r.pointer().Manifest != lost })
+		used := r.manifest().Objects[0]
+		if used.Next != stray.Next {
+			r.t.Fatalf("the rebuild chose %+v instead of %+v", used, stray)
+		}
+
+		_, err = r.partition().DeleteRecords(used.Next)
+		r.must(err)
+		deadline := time.Now().Add(delay)
+		time.Sleep(time.Until(agedAt))
+		r.aged = func(kafkaproto.PartitionID) Aged { return aged }
+		r.restart()
+
+		time.Sleep(time.Until(deadline) - time.Second)
+		if _, ok := r.bucket.Object(prefix.DataKey(used.Name)); !ok {
+			r.t.Fatal("the trimmed object was deleted before the delay had passed")
+		}
+		time.Sleep(delay)
+		r.awaitNoGarbage()
+	})
 }

@@ -37,6 +37,7 @@
 //	    of adding a part of its compacted segments, and no other object replaces one among compacted records (B8).
 //	T15 Garbage stays for the delete delay after the commit of a manifest that omits it. A leader times its own commits.
 //	    For earlier ones it relies on the manifest that a backup of that age states, and T3 applies as well.
+//	    A rebuild therefore copies the objects that are garbage of the newest readable manifest.
 //
 // Gaps, the uploads of T9 and the reports need feature level 7. Backups state manifests from level 8.
 //

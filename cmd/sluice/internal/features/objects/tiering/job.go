@@ -69,7 +69,7 @@ type backend interface {
 	// differs reports whether the log has other records than the end of an object.
 	differs(ctx context.Context, o bucket.Object) (bool, error)
 	// recover returns the objects, epochs and transactions of a lost manifest. Its new gaps have no name.
-	recover(ctx context.Context, f *facts, lost bucket.Pointer) (*bucket.Manifest, error)
+	recover(ctx context.Context, f *facts, lost bucket.Pointer, name func() bucket.Name) (*bucket.Manifest, error)
 	// sources returns all other intact data objects that agree with the log, and the end of the compacted records.
 	sources(ctx context.Context, f *facts, except []bucket.Object) ([]bucket.Object, kafkaproto.Offset, error)
 	extract(ctx context.Context, from part, name bucket.Name) (bucket.Object, error)

@@ -41,7 +41,7 @@ func (w *model) supply() {
 	}
 }
 
-func (l *leader) recover(ctx context.Context, _ *facts, lost bucket.Pointer) (*bucket.Manifest, error) {
+func (l *leader) recover(ctx context.Context, _ *facts, lost bucket.Pointer, _ func() bucket.Name) (*bucket.Manifest, error) {
 	if m := l.w.lostManifests[lost.Manifest]; m != nil {
 		return m, nil
 	}

@@ -13,7 +13,7 @@ import (
 
 // rebuild replaces a lost manifest that the leader's own log cannot replace.
 func (j job) rebuild(ctx context.Context, f *facts) error {
-	prev, err := j.backend.recover(ctx, f, j.head.Pointer)
+	prev, err := j.backend.recover(ctx, f, j.head.Pointer, j.name)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func complete(parts []part, from, to kafkaproto.Offset) bool {
 }
 
 // recover returns the content of a lost manifest: from the store if it is back, from the cache, or from the objects.
-func (p *partition) recover(ctx context.Context, f *facts, lost bucket.Pointer) (*bucket.Manifest, error) {
+func (p *partition) recover(ctx context.Context, f *facts, lost bucket.Pointer, name func() bucket.Name) (*bucket.Manifest, error) {
 	m, err := remote.GetManifest(ctx, p.s.requests, p.key(), lost)
 	if !remote.IsBad(err) {
 		return m, err
@@ -154,7 +154,31 @@ func (p *partition) recover(ctx context.Context, f *facts, lost bucket.Pointer) 
 	if kafkaproto.IsCorrupt(cause) && len(m.Objects) == 1 && m.Objects[0].IsGap() && p.inspector.ForgetCorrupt() {
 		return nil, fmt.Errorf("%w; the store returns no intact object either; delete this manifest to continue without them", cause)
 	}
-	return m, nil
+	return m, p.copyGarbage(ctx, m, earlier, name)
+}
+
+// copyGarbage replaces the objects of a rebuilt manifest that are garbage of an earlier one with copies. Their delete
+// delay has begun already (T15), and a late deletion may be on its way (T3).
+func (p *partition) copyGarbage(ctx context.Context, m, earlier *bucket.Manifest, name func() bucket.Name) error {
+	if earlier == nil {
+		return nil
+	}
+	kept := make(map[bucket.Name]bool, len(earlier.Objects))
+	for _, o := range earlier.Objects {
+		kept[o.Name] = true
+	}
+
+	for i, o := range m.Objects {
+		if o.IsGap() || kept[o.Name] || o.Name.Compare(earlier.Name) > 0 {
+			continue
+		}
+		copied, err := p.extract(ctx, part{source: o, base: o.Base, next: o.Next}, name())
+		if err != nil {
+			return err
+		}
+		m.Objects[i] = copied
+	}
+	return nil
 }
 
 // manifestBefore returns the newest readable manifest that precedes a lost one, or nil.

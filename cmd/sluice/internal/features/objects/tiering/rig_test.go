@@ -41,6 +41,7 @@ type rig struct {
 	claims     atomic.Uint64
 	detached   bool // the broker has no bucket
 	level      feature.Level
+	aged       func(kafkaproto.PartitionID) Aged
 
 	store     *store.Store
 	engine    *engine.Engine
@@ -93,7 +94,7 @@ func (r *rig) start() {
 	r.must(s.RaiseFormat(feature.Level6))
 	o := Options{
 		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Owned: owned, Reader: reader, Confirmer: confirmer,
-		Refresh: func(done func(error)) { done(nil) }, Level: level,
+		Refresh: func(done func(error)) { done(nil) }, Level: level, Aged: r.aged,
 	}
 	if r.detached {
 		r.foreign.Store(true)
