@@ -3,9 +3,11 @@ package topics
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -31,7 +33,8 @@ type Detail struct {
 	Config        []Setting   `json:"config"`
 	LateExpiry    *LateExpiry `json:"-"`
 
-	protected bool
+	protected   bool
+	settingsErr error // why the broker returned no settings
 }
 
 // Tiered reports whether the topic uploads its records. It is false if the client may not read the settings.
@@ -100,18 +103,27 @@ func Describe(ctx context.Context, c *service.Client, names []string, include In
 		for _, p := range t.Partitions.Sorted() {
 			d.addPartition(logs.partition(p))
 		}
-		d.addSettings(configs[t.Topic], include.Defaults)
-		d.LateExpiry = lateExpiry(configs[t.Topic])
+		d.addSettings(configs[t.Topic].Configs, include.Defaults)
+		d.LateExpiry = lateExpiry(configs[t.Topic].Configs)
+		d.settingsErr = configs.errorOf(t.Topic)
 		details = append(details, d)
 	}
 	return details, nil
 }
 
-type configsByTopic map[string][]kmsg.DescribeConfigsResponseResourceConfig
+type configsByTopic map[string]kmsg.DescribeConfigsResponseResource
+
+func (all configsByTopic) errorOf(topic string) error {
+	r, ok := all[topic]
+	if !ok {
+		return errors.New("the DescribeConfigs response omits the topic")
+	}
+	return kerr.ErrorForCode(r.ErrorCode)
+}
 
 func (all configsByTopic) tiered() (names []string) {
-	for name, configs := range all {
-		for _, c := range configs {
+	for name, r := range all {
+		for _, c := range r.Configs {
 			if c.Name == config.RemoteEnableKey && c.Value != nil && *c.Value == "true" {
 				names = append(names, name)
 			}
@@ -132,7 +144,7 @@ func describeConfigs(ctx context.Context, c *service.Client, metadata []kadm.Top
 	}
 	configs := configsByTopic{}
 	for _, r := range resp.Resources {
-		configs[r.ResourceName] = r.Configs
+		configs[r.ResourceName] = r
 	}
 	return configs, nil
 }

@@ -1,9 +1,13 @@
 package topics
 
 import (
+	"context"
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -16,4 +20,26 @@ func (d *Detail) requireUnprotected(action string) error {
 	}
 	return service.Codef(service.Denied, kerr.PolicyViolation,
 		"topic %s cannot be %s, because it is protected; first set %s=false on it", d.Name, action, config.ProtectionKey)
+}
+
+// describeForTrim insists on the topic's settings, because no broker checks the protection for DeleteRecords. A client
+// that may not read them can still trim, as it can with Kafka's tools.
+func describeForTrim(ctx context.Context, c *service.Client, topic string) (Detail, error) {
+	var details []Detail
+	var describeErr error // Describe has retried it already
+	err := retry.Do(ctx, func() error {
+		details, describeErr = Describe(ctx, c, []string{topic}, Include{})
+		if describeErr == nil && !errors.Is(details[0].settingsErr, kerr.TopicAuthorizationFailed) {
+			return details[0].settingsErr
+		}
+		return nil
+	})
+
+	switch {
+	case describeErr != nil:
+		return Detail{}, describeErr
+	case err != nil:
+		return Detail{}, service.Explain("check "+config.ProtectionKey+" of topic "+topic, err, "")
+	}
+	return details[0], nil
 }

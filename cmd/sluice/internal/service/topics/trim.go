@@ -30,15 +30,15 @@ type Trim struct {
 // PlanTrim resolves the new start of the given partitions, or of all. It rejects an exact offset after the end of a
 // log, because a mistyped number must not empty the partition.
 func PlanTrim(ctx context.Context, c *service.Client, topic string, partitions []int32, to offsets.Position) ([]Trim, error) {
-	details, err := Describe(ctx, c, []string{topic}, Include{})
+	d, err := describeForTrim(ctx, c, topic)
 	if err != nil {
 		return nil, err
 	}
-	if d := details[0]; d.ViewOf != "" || d.Policy == "compact" {
+	if d.ViewOf != "" || d.Policy == "compact" {
 		return nil, service.Codef(service.Conflict, kerr.PolicyViolation,
 			"topic %q cannot be trimmed: it is a view, or its cleanup.policy lacks delete", topic)
 	}
-	if err := details[0].requireUnprotected("trimmed"); err != nil {
+	if err := d.requireUnprotected("trimmed"); err != nil {
 		return nil, err
 	}
 	spans, err := offsets.Resolve(ctx, c, offsets.Query{Topics: []string{topic}, Partitions: partitions, Range: offsets.Range{From: to}})
@@ -52,7 +52,7 @@ func PlanTrim(ctx context.Context, c *service.Client, topic string, partitions [
 			return nil, service.Codef(service.Invalid, kerr.OffsetOutOfRange,
 				"offset %d is after the end of %s/%d (%d); use end to delete all records, or @ before a time", to.N, topic, p.Number, s.End)
 		}
-		plan = append(plan, Trim{Topic: topic, Partition: p.Number, From: s.Start, To: s.From, End: s.End, Tiered: details[0].Tiered()})
+		plan = append(plan, Trim{Topic: topic, Partition: p.Number, From: s.Start, To: s.From, End: s.End, Tiered: d.Tiered()})
 	}
 	return plan, nil
 }
