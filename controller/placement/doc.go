@@ -51,6 +51,8 @@
 //	L9  Of the moves that serve a purpose, the one with the lowest price is made: it keeps its topic spread, and
 //	    interrupts the least traffic. When replicas are evened out, the topics with the most writes reach their shares
 //	    first, and the others wait for them.
+//	L10 A throttled copy may never finish. So one move off a lost broker may exceed the limits while no other is under way,
+//	    and one off a draining broker while neither kind is.
 //
 // This package starts no goroutine.
 package placement

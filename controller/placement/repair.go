@@ -50,9 +50,14 @@ func (w *work) evacuate() {
 			held[w.whyStuck(p)]++
 		case sameSet(to, p.Replicas) && !w.fitsReorders(1):
 			return
-		case !sameSet(to, p.Replicas) && !w.fits(1, w.added(p, to)*p.Bytes):
-			return
+		case !sameSet(to, p.Replicas) && !w.overtakes(w.leaving(broker)) && !w.fits(1, w.added(p, to)*p.Bytes):
+			if w.leaving(broker) == cause[p] { // otherwise a more urgent move may follow
+				return
+			}
 		default:
+			if !sameSet(to, p.Replicas) {
+				w.noteEvacuation(broker)
+			}
 			w.put(p, to, Move{Cause: w.leaving(broker), Broker: broker})
 			if slices.ContainsFunc(to, func(id kafkaproto.NodeID) bool { return w.leaving(id) != 0 }) {
 				held[w.whyStuck(p)]++
@@ -62,6 +67,20 @@ func (w *work) evacuate() {
 	for _, why := range []Why{WhyLeaderless, WhyNoBroker, WhyNoSpace} {
 		if held[why] > 0 {
 			w.hold(Held{Why: why, Broker: -1, Partitions: held[why]})
+		}
+	}
+}
+
+// overtakes reports whether a move may exceed the limits, because all those under way are less urgent (L10).
+func (w *work) overtakes(c Cause) bool {
+	return w.limits.Moves > 0 && (w.evacuating == 0 || c < w.evacuating)
+}
+
+// noteEvacuation records that a move under way takes replicas off these brokers.
+func (w *work) noteEvacuation(brokers ...kafkaproto.NodeID) {
+	for _, id := range brokers {
+		if c := w.leaving(id); c != 0 {
+			w.evacuating = min(c, cmp.Or(w.evacuating, c))
 		}
 	}
 }

@@ -79,8 +79,9 @@ type work struct {
 	disks        disks
 	mean, hi, lo load
 	plan         Plan
-	moves        int // under way
-	earlier      int // of those, the ones that began before this plan
+	moves        int   // under way
+	earlier      int   // of those, the ones that began before this plan
+	evacuating   Cause // the more urgent of CauseLost and CauseDrain among the moves under way, or 0
 	copying      int64
 	reorders     int
 	gradual      int  // reorders that count against Limits.Gradual
@@ -118,6 +119,7 @@ func newWork(c Cluster, l Limits) *work {
 		if p.Moving && !slices.ContainsFunc(p.Adding, func(id kafkaproto.NodeID) bool { return w.byID[id].Fenced }) {
 			w.moves++
 			w.copying += int64(len(p.Adding)) * p.Bytes
+			w.noteEvacuation(p.Removing...)
 		}
 	}
 	w.earlier = w.moves
