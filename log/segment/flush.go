@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/index"
 	"github.com/sluicelog/sluice/log/internal/headers"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // flushed is what the summary of an active segment says on disk.
@@ -128,6 +129,13 @@ func (s *Segment) Seal() error {
 	if err := s.tail.Trim(); err != nil {
 		return s.errorf("seal: %w", err)
 	}
+
+	// XFS does not free the preallocation of a file that had a reservation. A failure only wastes that space.
+	// The file of a closed segment may have another writer.
+	if !s.closed.Load() {
+		_ = vfs.StopPreallocation(s.tail.File)
+	}
+
 	if err := writeSealed(s); err != nil {
 		return s.errorf("seal: %w", err)
 	}

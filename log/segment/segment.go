@@ -125,6 +125,8 @@ type Segment struct {
 	headers  batchHeaders
 	// fileSize is above w.size while a tail that Recover refused waits for Truncate.
 	fileSize int64
+
+	preallocationStopped bool
 }
 
 // builder is one for an empty segment.

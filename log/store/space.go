@@ -197,7 +197,7 @@ func (s *space) refresh(st *Store, now time.Time) {
 		time.Duration(now.UnixNano()-s.asked.Load()).Abs() < 10*time.Second {
 		return
 	}
-	free, err := st.fs.Free(st.o.Dir)
+	free, err := st.measureFree()
 	st.jobs.Report(jobs.Job{Name: "disk_measurement"}, err)
 	if err != nil {
 		s.allowance.Store(nil)

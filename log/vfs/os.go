@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -29,6 +30,9 @@ type osFile struct {
 	f     *os.File
 	guard syncGuard
 	reads patientReader
+
+	allocates atomic.Bool  // see StopPreallocation
+	allocated atomic.Int64 // the position up to which allocateFor has allocated space
 }
 
 // OpenFile implements FS.
@@ -151,11 +155,16 @@ func (*OSFS) Capacity(dir string) (int64, error) {
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return f.reads.read(f.f, p, off) }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
+	f.allocateFor(off, off+int64(len(p)))
 	n, err := f.f.WriteAt(p, off)
 	return n, explainWrite(f, off, off+int64(len(p)), err)
 }
 
-func (f *osFile) Truncate(n int64) error            { return explainWrite(f, n, 0, f.f.Truncate(n)) }
+func (f *osFile) Truncate(n int64) error {
+	f.allocated.Store(0)
+	return explainWrite(f, n, 0, f.f.Truncate(n))
+}
+
 func (f *osFile) Sync() error                       { return f.guard.do(fdatasync, f.f) }
 func (f *osFile) StartWriteback(off, n int64) error { return startWriteback(f.f, off, n) }
 func (f *osFile) DropCache(off, n int64) error      { return dropCache(f.f, off, n) }
