@@ -37,13 +37,13 @@ func TestRareLargeRecordPassesAFullRequestMemory(t *testing.T) {
 		})
 		t.Logf("the first round took %v", time.Since(began))
 
-		for range 3 {
+		for _, pause := range []time.Duration{3 * time.Second, time.Second / 2, 3 * time.Second, 0} {
 			took := write()
 			t.Logf("the record took %v", took)
 			if took > time.Second {
 				t.Error("a light client has waited behind the load")
 			}
-			time.Sleep(3 * time.Second)
+			time.Sleep(pause)
 		}
 		await()
 	})

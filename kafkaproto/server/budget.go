@@ -36,9 +36,9 @@ type budget struct {
 type lease struct {
 	account *memory.Account // of the frame's connection
 	held    int64
-	small   bool // the whole frame has at most smallFrame
-	yields  bool // other frames of its owner may pass it, for a part of its patience
-	waited  bool // for memory; only the connection's reader uses it
+	small   bool          // the whole frame has at most smallFrame
+	yield   time.Duration // for how long later frames of its owner may pass it
+	due     time.Time     // its place among those frames; zero until it has joined the line
 	parked  bool
 	ended   bool
 }
@@ -47,7 +47,6 @@ type lease struct {
 type claim struct {
 	l       *lease
 	n       int64
-	due     time.Time // its place among its owner's frames of the same class
 	granted chan struct{}
 }
 
@@ -72,13 +71,12 @@ func (b *budget) grow(l *lease, n int64, always bool, quit <-chan struct{}, pati
 		b.mu.Unlock()
 		return true
 	}
-	c := &claim{l: l, n: n, due: time.Now(), granted: make(chan struct{})}
-	if l.yields {
-		c.due = c.due.Add(patience / frameWaits)
+	if l.due.IsZero() {
+		l.due = time.Now().Add(l.yield)
 	}
+	c := &claim{l: l, n: n, granted: make(chan struct{})}
 	b.mu.line = append(b.mu.line, c)
 	b.advanceLocked()
-	l.waited = true
 	b.mu.Unlock()
 
 	wait()
@@ -168,21 +166,8 @@ func (b *budget) advanceLocked() {
 	}
 }
 
-// compare puts an owner's small frames first, and those that yield last. The frames of a bulk load can
-// fill the budget while they wait in their handlers, and the same owner's light clients must not queue behind them.
 func (c *claim) compare(other *claim) int {
-	return cmp.Or(c.l.account.Compare(other.l.account), cmp.Compare(c.class(), other.class()), c.due.Compare(other.due))
-}
-
-// class ranks small frames, then the beginnings of large ones that do not yield, and then the rest.
-func (c *claim) class() int {
-	switch {
-	case c.n > smallFrame, c.l.yields:
-		return 2
-	case !c.l.small:
-		return 1
-	}
-	return 0
+	return cmp.Or(c.l.account.Compare(other.l.account), c.l.due.Compare(other.l.due))
 }
 
 // displaces reports whether the slow sender of l must give way to another owner: to one that holds less, or, if it has
@@ -208,7 +193,7 @@ func (c *Conn) BudgetExhausted() bool {
 
 // Backlogged reports whether the frame belongs to a run of large ones, and has waited for Options.InflightBytes. The time
 // since the connection's last request is then no pause of its client. A handler calls it from Serve.
-func (r *Request) Backlogged() bool { return r.lease.yields && r.lease.waited }
+func (r *Request) Backlogged() bool { return r.lease.yield > maxYield/2 && !r.lease.due.IsZero() }
 
 // ParkFrame reports whether a handler may keep the request's frame through a long wait. Such frames share a quarter of
 // Options.InflightBytes, until Recycle or the response. Any goroutine may call it, and more than once.

@@ -118,6 +118,7 @@ func TestSmallFramePassesItsOwnersLargeOnes(t *testing.T) {
 		b := &budget{limit: 2 * large}
 		one := lease{account: b.open(user(1))}
 		first, over, third, small := one, one, one, one
+		small.yield = -smallLead
 		b.grow(&first, large, false, nil, time.Hour, noWait)
 		b.grow(&over, large, false, nil, time.Hour, noWait)
 		go b.grow(&third, large, false, nil, time.Hour, noWait)
@@ -142,7 +143,7 @@ func TestSmallFramePassesAFullBudget(t *testing.T) {
 		}
 		synctest.Wait()
 
-		if !b.grow(&lease{account: account, small: true}, smallFrame, false, nil, time.Second, noWait) {
+		if !b.grow(&lease{account: account, small: true, yield: -smallLead}, smallFrame, false, nil, time.Second, noWait) {
 			t.Error("the small frame waits for the end of a large one")
 		}
 	})
@@ -155,7 +156,7 @@ func TestBulkFrameYieldsForALimitedTime(t *testing.T) {
 			b := &budget{limit: large}
 			one := lease{account: b.open(user(1))}
 			over, bulk, other := one, one, one
-			bulk.yields = true
+			bulk.yield = time.Minute
 			b.grow(&over, large, false, nil, patience, noWait)
 
 			served := make(chan *lease, 2)

@@ -24,8 +24,6 @@ const (
 	slowFrame = 2 * time.Second
 	// frameWaits is the longest wait for a frame's memory, as a multiple of StallTimeout.
 	frameWaits = 4
-	// bulkGap is the longest pause between two large frames of a bulk load.
-	bulkGap = time.Second
 	// readMin and readMax bound the read-ahead buffer. It doubles when a read fills it.
 	readMin = 4 << 10
 	readMax = 32 << 10
@@ -72,6 +70,7 @@ type frameReader struct {
 	until  time.Time // the armed deadline
 
 	account *memory.Account // see Conn.ChargeTo
+	bulk    bulkMeter
 	// A frame that holds memory while it arrives is reviewed every slowFrame.
 	arriving *lease
 	reviewAt time.Time
@@ -81,7 +80,7 @@ type frameReader struct {
 // nextFrame reads one frame. It waits where the connection or the broker has no room for it.
 func (c *Conn) nextFrame() (*Request, error) {
 	var ready time.Time // after the previous frame's handler, whose wait is no pause of the client
-	if c.in.last > smallFrame {
+	if c.in.bulk.recent > 0 {
 		ready = time.Now()
 	}
 
@@ -89,11 +88,14 @@ func (c *Conn) nextFrame() (*Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	yields := c.in.continuesBulk(size, ready)
+	if !ready.IsZero() {
+		c.in.bulk.pause(time.Since(ready))
+	}
+
 	if err := c.gate(); err != nil {
 		return nil, err
 	}
-	r := &Request{Conn: c, lease: lease{account: c.in.account, small: size <= smallFrame, yields: yields}}
+	r := &Request{Conn: c, lease: lease{account: c.in.account, small: size <= smallFrame, yield: c.in.bulk.add(size)}}
 	buf, err := c.readBody(r, size)
 	c.in.arriving = nil
 	if err != nil {
@@ -118,11 +120,6 @@ func (c *Conn) nextFrame() (*Request, error) {
 		return nil, err
 	}
 	return r, nil
-}
-
-// continuesBulk reports whether a frame is large, and closely follows another large one.
-func (f *frameReader) continuesBulk(size int, ready time.Time) bool {
-	return size > smallFrame && f.last > smallFrame && time.Since(ready) < bulkGap
 }
 
 // readSize reads and judges the four bytes in front of a frame.
