@@ -54,9 +54,10 @@ func overloadRows() []overloadRow {
 	links := three("links of 100 Mbit/s, 10 clients", writeJob, load(10, -1, large, 500))
 	links.link = "100mbit"
 
-	// Three brokers would fill two cores first.
-	operations := overloadRow{name: "750 IOPS, 300 partitions, 100 clients", brokers: 1, partitions: 300, mibps: 125, iops: 750}
-	operations.load = load(100, -1, small, 2000)
+	operations := func(brokers, partitions int, iops float64, megabytes int64) overloadRow {
+		name := fmt.Sprintf("%.0f IOPS, %d partitions, 100 clients", iops, partitions)
+		return overloadRow{name: name, brokers: brokers, partitions: partitions, mibps: 125, iops: iops, load: load(100, -1, small, megabytes)}
+	}
 
 	cpu := three("CPU, 100 clients, one record in a batch", writeJob, load(100, 1, 512, 300))
 	cpu.mibps, cpu.load.RecordBytes = 125, 300
@@ -79,6 +80,10 @@ func overloadRows() []overloadRow {
 		three("32 MiB/s, 300 clients, large batches", writeJob, load(300, -1, large, 1000)),
 		three("32 MiB/s, a replay", replayJob, load(10, -1, large, 1000)),
 		three("32 MiB/s, 10 clients, a broker returns", restartJob, load(10, -1, large, 2400)),
-		operations, links, cpu,
+		operations(1, 300, 750, 2000),
+		operations(1, 2000, 3000, 2000),
+		operations(3, 300, 750, 1000),
+		operations(3, 300, 300, 600),
+		links, cpu,
 	}
 }
