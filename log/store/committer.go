@@ -101,7 +101,7 @@ func (t *target) Prepare(p *commit.Plan) bool {
 	m.unsynced, m.dirDirty = nil, false
 	switch {
 	case m.active.Size() == 0 || t.end <= l.SyncedOffset():
-	case !t.rolled && l.logTailLocked():
+	case !t.rolled && l.logTailLocked(p):
 		p.Logged++
 	default:
 		p.Segments = append(p.Segments, m.active)

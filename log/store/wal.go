@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/internal/wal"
@@ -25,8 +26,8 @@ const (
 	maxTailBytes = 96 << 10
 	// maxDirectTailBytes replaces maxTailBytes while syncing the segments is measured to be cheaper.
 	maxDirectTailBytes = 4 << 10
-	// maxBufferedBytes limits the tails of all logs together.
-	maxBufferedBytes = 8 << 20
+	// The tails of all logs together may take minBufferedBytes, or one bufferedShare-th as much as the write buffers.
+	minBufferedBytes, bufferedShare = 8 << 20, 4
 	// busyAppends is how many appends in a row, at most tickEvery apart, make a log busy enough to buffer them.
 	busyAppends = 16
 )
@@ -34,10 +35,11 @@ const (
 // writeAhead connects the logs of a store to its write-ahead log.
 type writeAhead struct {
 	*wal.Log
-	kept     keptEntries
-	buffered atomic.Int64
-	appended atomic.Int64 // bytes of all appends, copied or not
-	buffers  bytebufferpool.Pool
+	kept        keptEntries
+	maxBuffered int64
+	buffered    atomic.Int64
+	appended    atomic.Int64 // bytes of all appends, copied or not
+	buffers     bytebufferpool.Pool
 }
 
 // walTail is a copy of what was appended to a log since the last commit round. The log's mu guards it.
@@ -54,7 +56,8 @@ type walTail struct {
 }
 
 func newWriteAhead(s *Store) *writeAhead {
-	return &writeAhead{kept: keptEntries{s: s}, Log: wal.New(s.home.place(wal.Options{
+	maxBuffered := max(minBufferedBytes, memory.WriteBufferBytes()/bufferedShare)
+	return &writeAhead{kept: keptEntries{s: s}, maxBuffered: maxBuffered, Log: wal.New(s.home.place(wal.Options{
 		FS: s.fs, Dir: path.Join(s.o.Dir, wal.DirName), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes, Jobs: s.jobs,
 		Gate: s.o.Gate, Reserve: s.o.Reserve, SyncMany: s.syncMany, OnFailed: func(err error) { _ = s.fail(err) },
 		MayCompress: func() bool { return s.formatLevel() >= feature.Level9 && s.o.WALCompression != "never" },
@@ -142,7 +145,7 @@ func (l *Log) fitsTailLocked(size int64) bool {
 	if t.buf != nil {
 		limit -= int64(t.buf.Len())
 	}
-	return size <= limit && l.store.wal.buffered.Load()+size <= maxBufferedBytes
+	return size <= limit && l.store.wal.buffered.Load()+size <= l.store.wal.maxBuffered
 }
 
 // copyToTailLocked notes that b was appended at pos of the active segment.
@@ -172,11 +175,15 @@ func (l *Log) dropTailLocked() {
 
 // logTailLocked adds the tail to the write-ahead log if it holds everything after the synced offset. The caller holds
 // mu, and must sync the active segment if the result is false.
-func (l *Log) logTailLocked() bool {
+func (l *Log) logTailLocked(p *commit.Plan) bool {
 	t, active := &l.mu.tail, l.mu.active
 	if t.buf == nil || t.file.seg != active || t.from != l.SyncedOffset() || t.pos+int64(t.buf.Len()) != active.Size() {
 		return false
 	}
+	if t.buf.Len() > maxDirectTailBytes && p.Diverts() {
+		return false
+	}
+
 	id := wal.SegmentID{Partition: l.id, Base: active.BaseOffset()}
 	return l.store.wal.Add(wal.Entry{Segment: id, Position: t.pos, Data: t.buf.B, Dense: 2*t.dense > t.buf.Len()}, t.file)
 }

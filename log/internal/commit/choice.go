@@ -41,6 +41,8 @@ type choice struct {
 	chosen   route
 	cost     float64 // moving average of the chosen route; 0 if unknown
 	trial    bool
+	probe    probe // the first part of a trial
+	widest   int   // the most entries of a round since the last trial
 	settling bool
 	windows  int    // since the last trial
 	patience [2]int // windows between trials, by chosen route
@@ -55,7 +57,7 @@ func (c *choice) observe(now time.Duration, bytes int64, took time.Duration) rou
 		c.endWindow()
 		c.start, c.bytes, c.rounds, c.byteSeconds = now, 0, 0, 0
 	}
-	if c.trial {
+	if c.trial && c.probe.segments == 0 {
 		return 1 - c.chosen
 	}
 	return c.chosen
@@ -72,6 +74,8 @@ func (c *choice) endWindow() {
 	switch cost := c.byteSeconds / float64(max(c.bytes, 1)); {
 	case c.bytes < heavy*c.rounds:
 		*c = choice{patience: [2]int{viaWAL: max(c.patience[viaWAL]-1, 0), viaSegments: max(c.patience[viaSegments]-1, 0)}}
+	case c.probe.segments > 0:
+		c.probe.endWindow()
 	case c.settling:
 		c.settling = false
 	case c.trial:
@@ -84,6 +88,9 @@ func (c *choice) endWindow() {
 		c.windows++
 		c.trial = c.cost > 0 && c.windows >= max(c.patience[c.chosen], minPatience)
 		c.settling = c.trial
+		if c.trial && c.chosen == viaWAL && c.widest > 4*firstProbe {
+			c.probe = probe{segments: firstProbe, goal: c.widest}
+		}
 	}
 }
 
@@ -93,6 +100,7 @@ func (c *choice) endTrial(cost float64) {
 	ratio, patience := cost/c.cost, &c.patience[c.chosen]
 	*patience = int(min(max(2*float64(max(*patience, minPatience)), patiencePerLoss*(ratio-1)), maxPatience))
 	c.trial, c.windows = false, 0
+	c.widest = 0
 	wins := winningRatio
 	if c.saturated {
 		wins += [...]float64{viaWAL: saturatedBias, viaSegments: -saturatedBias}[c.chosen]

@@ -90,6 +90,7 @@ type Committer struct {
 	spare []*Member
 	plan  Plan
 	route choice
+	held  time.Duration // how long this round has waited for a checkpoint
 	timer clock.Timer
 	armed atomic.Bool // the timer clears it
 
@@ -108,6 +109,7 @@ func (c *Committer) Start(o Options) {
 		defer close(c.done)
 		for last := false; !last; {
 			<-c.wake
+			c.held = c.o.WAL.AwaitCheckpoint()
 			c.gather()
 			if last = c.stopping.Load(); last {
 				c.AddDeferred()
@@ -252,6 +254,7 @@ func (c *Committer) round(finish func(synced []*Member)) {
 
 func (c *Committer) commit(members []*Member, finish func(synced []*Member)) error {
 	defer c.plan.reset()
+	c.plan.probe = c.route.probe.segments
 	prepared := members[:0]
 	for _, m := range members {
 		m.queued.Store(false)
@@ -266,12 +269,14 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 		return c.o.Fail(fmt.Errorf("sync: %w", err))
 	}
 	now := c.o.Clock.Steady()
-	c.saturation.observe(now, c.plan.Bytes, now-begun)
+	cost := now - begun + c.held
+	c.saturation.observe(now, c.plan.Bytes, cost)
 	if c.o.WAL.Growing() {
 		c.route.restart(now)
 	}
 	c.route.saturated = c.saturation.holds(now)
-	c.direct.Store(c.route.observe(now, c.plan.Bytes, now-begun) == viaSegments)
+	c.route.observeWidth(now, &c.plan, cost)
+	c.direct.Store(c.route.observe(now, c.plan.Bytes, cost) == viaSegments)
 	if c.plan.Bytes > 0 {
 		c.o.Priority.Committed(now - begun)
 		c.awaited.observe(now - begun)

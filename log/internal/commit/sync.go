@@ -35,6 +35,8 @@ type Plan struct {
 	Logged int
 	// Bytes is the size of the appends that clients or leaders wait for.
 	Bytes int64
+
+	probe, diverted int // how many appends Diverts may take, and has taken
 }
 
 func (p *Plan) reset() {
@@ -75,7 +77,7 @@ func (s *syncer) sync(p *Plan) error {
 		s.nanos.Add(int64(s.o.Clock.Now().Sub(begun)))
 	}()
 	s.logged += p.Logged
-	if s.prefersSyncFS(n) {
+	if s.prefersSyncFS(n - p.diverted) {
 		if err := s.syncFS(p, n); !s.unsupported {
 			return err
 		}

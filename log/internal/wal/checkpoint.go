@@ -126,6 +126,7 @@ func (l *Log) checkpointIf(due func(active *file) bool) error {
 func (l *Log) retire(f *file) error {
 	l.load.growing.Store(l.isOutgrown(f))
 	defer l.load.growing.Store(false)
+	defer l.allowed.set(0)
 
 	segments := f.sortedSegments()
 	filledIn := l.o.Clock.Now().Sub(f.since)
@@ -137,7 +138,15 @@ func (l *Log) retire(f *file) error {
 		}
 		segments = segments[1:]
 	}
-	why := gate.Copy("the synced segments", l.syncSpread(segments, min(filledIn, f.busyWithin()), busy && f.size >= heavySize))
+
+	why := gate.Copy("the synced segments", l.syncSpread(segments, schedule{
+		began:    l.o.Clock.Steady(),
+		expected: min(filledIn, f.busyWithin()),
+		file:     f,
+		heavy:    busy && f.capacity() >= heavySize,
+		fast:     float64(f.used()) > fastRate*filledIn.Seconds(),
+	}))
+
 	size, covered := l.nextSize(f, filledIn), f.segments
 	if err := l.o.Gate.Pass(f.Name(), why, func() error { return l.prepare(f, size) }); err != nil {
 		return err
@@ -157,7 +166,7 @@ func (l *Log) hurried() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.mu.active
-	return f == nil || f.full || f.used() > f.size/2 || l.o.Clock.Now().Sub(f.since) >= maxAge
+	return f == nil || f.full || f.used() > f.capacity()/2 || l.o.Clock.Now().Sub(f.since) >= maxAge
 }
 
 func (l *Log) syncAtOnce(segments []Segment) error {
@@ -208,6 +217,7 @@ func (l *Log) prepare(f *file, size int64) error {
 	defer l.mu.Unlock()
 	f.stale, f.segments, f.since = f.segments, make(map[SegmentID]Segment), l.o.Clock.Now()
 	f.size, f.staleEnd, f.end, f.saved, f.full = size, min(f.end, size), firstFrame, 0, false
+	f.limit = 0
 	if l.mu.retiring = nil; l.mu.active == nil {
 		l.mu.active = f
 	} else {

@@ -12,9 +12,10 @@
 //	W1  Every live entry matches its segment, if that segment exists. The owner calls Release before it truncates or
 //	    replaces a segment or reuses its name. Replay is therefore idempotent and cannot restore removed records.
 //	W2  A file's entries stay live until their segments are synced. Files retire in the order in which they were used.
-//	W3  A commit writes whole blocks that are already allocated and hold no live frame. It changes no file size, and
-//	    a torn write cannot harm an earlier commit.
-//	W4  A commit never waits for a checkpoint. If there is no space, Add returns false and the owner syncs the segment.
+//	W3  A commit writes whole blocks that hold no live frame, so a torn write cannot harm an earlier commit. Only under
+//	    a bulk load on many segments does it extend the file.
+//	W4  Add and Commit never wait for a checkpoint, and AwaitCheckpoint waits at most maxHold. If there is no space,
+//	    Add returns false and the owner syncs the segment.
 //	W5  A failed sync is permanent. The files then stay on disk for the next start.
 //	W6  If the log has a directory of its own, entries count as dead only after Pair.Advance. A copy of the log in which
 //	    they are live then no longer matches the data directory, so W1 holds for every log that a start accepts.
@@ -23,5 +24,5 @@
 //
 // Lock order: the owner's locks, Log.maintenance, Log.mu or Pair.mu. Segment's methods must take none of the owner's locks.
 //
-// Goroutines: one for checkpoints, from Start to Stop. A simulation calls Maintain instead.
+// Goroutines: one for checkpoints, from Start to Stop, and workers within one. A simulation calls Maintain instead.
 package wal

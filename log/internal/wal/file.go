@@ -28,6 +28,9 @@ type file struct {
 	broken   bool      // a write failed
 	since    time.Time // when it became active
 
+	limit    int64 // up to which commits may extend it; 0 unless this use has met a bulk load
+	limitFor int   // the number of segments that limit is meant for
+
 	segments map[SegmentID]Segment // those with live entries; Log.mu guards changes
 	stale    map[SegmentID]Segment // those of the previous use
 }
@@ -87,6 +90,19 @@ func (f *file) zero(from, to int64) error {
 		}
 	}
 	return nil
+}
+
+// eraseStale overwrites the last of so many parts of the dead frames after f.end. What it leaves is erased by Log.prepare,
+// which also handles a failure.
+func (f *file) eraseStale(parts int) {
+	if f.staleEnd <= f.end {
+		return
+	}
+
+	from := f.staleEnd - wholeBlocks((f.staleEnd-f.end)/int64(parts))
+	if f.zero(from, f.staleEnd) == nil {
+		f.staleEnd = from
+	}
 }
 
 // holdsRecords reports whether the file contains frames, live or dead.

@@ -53,7 +53,7 @@ type Options struct {
 	SyncWritten func(n int, sync func(i int) error) error
 	// Priority slows down a checkpoint that has time. Without it, as in a simulation, a checkpoint never pauses.
 	Priority *pace.Priority
-	// OnFailed is called when a background checkpoint fails.
+	// OnFailed is called when a background checkpoint fails, possibly several times.
 	OnFailed func(error)
 	// Jobs, if set, receives the results of background work.
 	Jobs *jobs.Tracker
@@ -101,6 +101,7 @@ type Log struct {
 	urgent     atomic.Int32 // callers that wait for a checkpoint
 	live       liveCounts
 	load       load
+	allowed    allowance
 
 	maintenance struct {
 		ioMutex
@@ -114,8 +115,10 @@ type Log struct {
 		frame                     []byte    // entries for the next commit, after space for the frame header
 		saved                     int       // what compression has saved in frame
 		pending                   []Segment // their segments
-		wanted                    bool      // Add was called, so the files are needed
-		bypassed                  bool      // see Bypass
+		demand                    demand
+		scarce                    bool // the checkpoints of this bulk load lack disk operations
+		wanted                    bool // Add was called, so the files are needed
+		bypassed                  bool // see Bypass
 		err                       error
 	}
 }
@@ -157,6 +160,7 @@ func New(o Options) *Log {
 	}
 	l := &Log{o: o, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	l.mu.ioMutex, l.maintenance.ioMutex = make(ioMutex, 1), make(ioMutex, 1)
+	l.allowed.changed = make(chan struct{}, 1)
 	l.load.heavyUntil.Store(math.MinInt64)
 	return l
 }
@@ -166,13 +170,15 @@ func New(o Options) *Log {
 func (l *Log) Add(e Entry, seg Segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	m, f := &l.mu, l.mu.active
-	if m.bypassed {
+	if l.mu.bypassed {
 		return false
 	}
+
+	l.makeSpaceLocked(len(e.Data))
+	m, f := &l.mu, l.mu.active
 	used := max(len(m.frame), frameHeaderSize)
 	plain := used + entryHeaderSize + len(e.Data)
-	need := wholeBlocks(int64(plain + m.saved))
+	need := l.frameSizeLocked(len(e.Data))
 	if !l.fitsLocked(need) {
 		l.overflows.Add(1)
 		return false
@@ -206,7 +212,7 @@ func (l *Log) fitsLocked(frameSize int64) bool {
 	if f == nil || f.broken || m.err != nil || frameSize > maxFrameSize {
 		return false
 	}
-	if f.used()+frameSize > f.size {
+	if f.used()+frameSize > f.capacity() {
 		f.full = true
 		l.load.observe(f)
 		l.kick()
@@ -237,6 +243,7 @@ func (l *Log) Discard() {
 }
 
 func (l *Log) discardLocked() {
+	l.mu.demand = demand{}
 	clear(l.mu.pending)
 	l.mu.frame, l.mu.pending, l.mu.saved = l.mu.frame[:0], l.mu.pending[:0], 0
 }
@@ -257,7 +264,14 @@ func (l *Log) commitLocked() error {
 		l.kick()
 		return l.failLocked(l.syncAtOnce(m.pending))
 	}
-	f.full = f.full || f.used()+2*plain > f.size
+
+	l.load.extending.Store(f.end > f.size && 2*f.size <= f.limit)
+	if f.end > f.size {
+		l.size.Add(f.end - f.size)
+		f.size = f.end
+	}
+
+	f.full = f.full || f.used()+2*plain > f.capacity()
 	l.load.observe(f)
 	l.commits.Add(1)
 	l.written.Add(size)
@@ -270,8 +284,15 @@ func (l *Log) rotateLocked() {
 	m := &l.mu
 	m.retiring, m.active, m.standby = m.active, m.standby, nil
 	l.load.observe(m.active)
-	if m.active != nil {
-		m.active.since = l.o.Clock.Now()
+	if m.active == nil {
+		return
+	}
+
+	m.active.since = l.o.Clock.Now()
+	if m.retiring.full && m.retiring.limit > 0 {
+		l.extendLocked(m.active, len(m.retiring.segments))
+	} else {
+		m.scarce = false
 	}
 }
 

@@ -27,24 +27,16 @@ const (
 
 // nextSize returns the size of f for its next use. A file that does not exist yet has the size 0.
 func (l *Log) nextSize(f *file, filledIn time.Duration) int64 {
-	grow := f.size == 0 || f.full && l.urgent.Load() == 0
+	grow := f.size == 0 || (f.full && f.limit == 0 && l.urgent.Load() == 0)
 	if !grow && f.size <= usualSize {
 		return f.size
 	}
-	free, err := l.o.FS.Free(path.Dir(l.o.Dir))
+	spare, err := l.spare()
 	if err != nil {
 		return f.size
 	}
-	spare, limit := free-l.o.Reserve, l.o.MaxBytes/2
-	if limit == 0 {
-		allowed := spare / largeShare
-		if l.o.OwnVolume {
-			allowed = spare / ownShare
-		}
-		if f.size > max(usualSize, 2*allowed) {
-			return usualSize
-		}
-		limit = max(usualSize, min(int64(len(f.segments))*pieceSize, largestSize, allowed))
+	if l.o.MaxBytes == 0 && f.size > max(usualSize, 2*l.shareOf(spare)) {
+		return usualSize
 	}
 	if !grow {
 		return f.size
@@ -54,18 +46,38 @@ func (l *Log) nextSize(f *file, filledIn time.Duration) int64 {
 	if len(f.segments) >= manySegments && filledIn < fastFill {
 		factor = fastGrowth
 	}
+	limit := l.sizeLimit(len(f.segments), spare)
 	return max(f.size, min(max(factor*f.size, initialSize), limit, f.size+spare/freeShare)&^(blockSize-1))
+}
+
+// spare returns the free disk space above the reserve.
+func (l *Log) spare() (int64, error) {
+	free, err := l.o.FS.Free(path.Dir(l.o.Dir))
+	return free - l.o.Reserve, err
+}
+
+// shareOf returns how much of the spare space a file above usualSize may take.
+func (l *Log) shareOf(spare int64) int64 {
+	if l.o.OwnVolume {
+		return spare / ownShare
+	}
+	return spare / largeShare
+}
+
+// sizeLimit returns the size to which a file grows that covers so many segments.
+func (l *Log) sizeLimit(segments int, spare int64) int64 {
+	return cmp.Or(l.o.MaxBytes/2, max(usualSize, min(int64(segments)*pieceSize, largestSize, l.shareOf(spare))))
 }
 
 // isOutgrown reports whether f has filled up, and is far below the size that it may have.
 func (l *Log) isOutgrown(f *file) bool {
-	return f.full && 2*f.size <= cmp.Or(l.o.MaxBytes/2, usualSize)
+	return f.full && 2*f.capacity() <= cmp.Or(l.o.MaxBytes/2, usualSize)
 }
 
-// Growing reports whether a checkpoint is enlarging a file. The cost of a commit round then says nothing about the log.
-func (l *Log) Growing() bool { return l.load.growing.Load() }
+// Growing reports whether a file is being enlarged. The cost of a commit round then says nothing about the log.
+func (l *Log) Growing() bool { return l.load.growing.Load() || l.load.extending.Load() }
 
 // busyWithin is the time within which f fills up under a load that leaves no time to sync its segments one by one.
 func (f *file) busyWithin() time.Duration {
-	return min(maintainEvery*time.Duration(max(f.size, usualSize)>>20)/(usualSize>>20), maxAge)
+	return min(maintainEvery*time.Duration(max(f.capacity(), usualSize)>>20)/(usualSize>>20), maxAge)
 }

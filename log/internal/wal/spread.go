@@ -20,7 +20,8 @@ const (
 type load struct {
 	percent    atomic.Int64 // how full the active file is
 	heavyUntil atomic.Int64 // on the monotonic clock
-	growing    atomic.Bool
+	growing    atomic.Bool  // by a checkpoint
+	extending  atomic.Bool  // the last commit has extended a file that is far below its limit
 }
 
 // observe takes the active file, which may be nil. The caller holds Log.mu.
@@ -28,33 +29,51 @@ func (d *load) observe(f *file) {
 	if f == nil || f.full || f.broken {
 		d.percent.Store(100)
 	} else {
-		d.percent.Store(100 * f.used() / f.size)
+		d.percent.Store(100 * f.used() / f.capacity())
 	}
 }
 
 // Heavy reports whether checkpoints follow each other within seconds. Each of them writes the buffered appends of its segments.
 func (l *Log) Heavy() bool { return int64(l.o.Clock.Steady()) < l.load.heavyUntil.Load() }
 
-// syncSpread writes the segments one after the other, at the pace at which the active file fills, and then syncs them. A commit
-// thus waits behind one segment, and not behind all. If commits slow down, the pace is that of a file that fills within expected.
-// With heavy, Heavy holds until maintainEvery after the last write.
-func (l *Log) syncSpread(segments []Segment, expected time.Duration, heavy bool) error {
+// schedule is the pace of a checkpoint: that at which the active file fills, and at least that of a file that fills within expected.
+type schedule struct {
+	began, expected time.Duration
+	file            *file // that retires
+	heavy           bool  // Heavy holds until maintainEvery after the last turn
+	fast            bool  // the file has filled at fastRate
+}
+
+// awaitTurn returns when segment i of n is due.
+func (l *Log) awaitTurn(s schedule, i, n int) {
+	if s.heavy {
+		l.load.heavyUntil.Store(int64(l.o.Clock.Steady() + maintainEvery))
+	}
+
+	due := spreadOver * float64(i) / float64(n)
+	for l.o.Priority != nil && l.urgent.Load() == 0 && float64(l.load.percent.Load()) < 100*due &&
+		float64(l.o.Clock.Steady()-s.began) < float64(s.expected)*due {
+		task.Pause(l.o.Clock, spreadStep, l.stop)
+	}
+}
+
+// syncSpread writes the segments one after the other, and then syncs them. A commit thus waits behind one segment, and not behind all.
+func (l *Log) syncSpread(segments []Segment, s schedule) error {
+	if l.needsBound(len(segments), s) {
+		return l.syncBounded(segments, s)
+	}
 	if len(segments) <= fewSegments || l.o.Spreads != nil && !l.o.Spreads() {
 		return l.syncAtOnce(segments)
 	}
-	began := l.o.Clock.Steady()
 	for i, seg := range segments {
-		if heavy {
-			l.load.heavyUntil.Store(int64(l.o.Clock.Steady() + maintainEvery))
-		}
-		due := spreadOver * float64(i) / float64(len(segments))
-		for l.o.Priority != nil && l.urgent.Load() == 0 && float64(l.load.percent.Load()) < 100*due &&
-			float64(l.o.Clock.Steady()-began) < float64(expected)*due {
-			task.Pause(l.o.Clock, spreadStep, l.stop)
-		}
+		l.awaitTurn(s, i, len(segments))
 		if err := seg.StartWriteback(); err != nil {
 			return err
 		}
+	}
+
+	if l.needsBound(len(segments), s) { // A load has begun meanwhile.
+		return l.syncBounded(segments, schedule{file: s.file})
 	}
 	return l.o.SyncWritten(len(segments), func(i int) error { return segments[i].Sync() })
 }

@@ -1,0 +1,132 @@
+package wal
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// A checkpoint of more than queueSegments fills the queue of a device if it writes them at once.
+	queueSegments = 128
+	// syncDepth is how many segments a bounded checkpoint syncs in parallel. They share the file system's journal commits.
+	syncDepth = 16
+	// fastRate is in bytes per second. A disk that fills a file faster also completes a syncfs quickly.
+	fastRate = 200e6
+	// A checkpoint that is late and below scarceRate after a quarter of its segments lacks disk operations. Larger files
+	// need fewer for each byte.
+	scarceRate = 50e6
+
+	// Commits may fill the active file to headStart percent of the way to lastPercent before the first segment is synced,
+	// and to lastPercent before the checkpoint ends.
+	headStart, lastPercent = 33, 92
+	// maxHold is the longest wait of a round. It exceeds the delay that the admission of writes aims at, so writers slow down.
+	maxHold = 250 * time.Millisecond
+)
+
+// allowance is how full the active file may get at the present stage of a checkpoint.
+type allowance struct {
+	percent atomic.Int64 // 0 for no limit
+	changed chan struct{}
+}
+
+func (a *allowance) set(percent int64) {
+	a.percent.Store(percent)
+	select {
+	case a.changed <- struct{}{}:
+	default:
+	}
+}
+
+// AwaitCheckpoint precedes a commit round. It waits while the active file fills faster than a bounded checkpoint frees the
+// other one, and returns for how long.
+func (l *Log) AwaitCheckpoint() time.Duration {
+	if !l.isAhead() {
+		return 0
+	}
+
+	began := l.o.Clock.Steady()
+	late := make(chan struct{})
+	defer l.o.Clock.AfterFunc(maxHold, func() { close(late) }).Stop()
+	for l.isAhead() {
+		select {
+		case <-l.allowed.changed:
+		case <-late:
+			return maxHold
+		}
+	}
+	return l.o.Clock.Steady() - began
+}
+
+func (l *Log) isAhead() bool {
+	allowed := l.allowed.percent.Load()
+	return allowed > 0 && l.load.percent.Load() > allowed
+}
+
+// needsBound reports whether a syncfs for so many segments could keep commits from the disk for long. It also writes
+// those of the active file, which must be large enough to outlast a slower checkpoint.
+func (l *Log) needsBound(segments int, s schedule) bool {
+	if l.o.Priority == nil || s.fast {
+		return false
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	active := l.mu.active
+	return active != nil && active.capacity() >= heavySize && max(segments, len(active.segments)) > queueSegments
+}
+
+// extendIfScarce takes a checkpoint that has reached segment i of n.
+func (l *Log) extendIfScarce(s schedule, i, n int) {
+	done := float64(i) / float64(n)
+	took := (l.o.Clock.Steady() - s.began).Seconds()
+	late := took > done*s.expected.Seconds()
+	slow := done*float64(s.file.used()) < scarceRate*took
+	if !s.heavy || i < n/4 || !late || !slow {
+		return
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if f := l.mu.active; f != nil && !l.mu.scarce {
+		l.mu.scarce = true
+		l.extendLocked(f, n)
+		l.load.observe(f)
+	}
+}
+
+// syncBounded syncs a few segments at a time, so that a commit waits behind no more. A syncfs would also write each
+// segment again that has had an append since its turn. The caller lifts the allowance once the file is ready.
+func (l *Log) syncBounded(segments []Segment, s schedule) error {
+	from := min(l.load.percent.Load(), lastPercent)
+	from += (lastPercent - from) * headStart / 100
+
+	syncs, ctx := errgroup.WithContext(context.Background())
+	syncs.SetLimit(syncDepth)
+	next := 0
+	for ; next < len(segments) && l.urgent.Load() == 0 && ctx.Err() == nil; next++ {
+		l.allowed.set(from + (lastPercent-from)*int64(next+1)/int64(len(segments)))
+		if next%syncDepth == 0 {
+			l.awaitTurn(s, next, len(segments))
+			l.extendIfScarce(s, next, len(segments))
+			s.file.eraseStale(1 + (len(segments)-next)/syncDepth)
+		}
+
+		seg := segments[next]
+		syncs.Go(func() error {
+			err := seg.Sync()
+			if err != nil { // The owner must stop now, because its own sync of the segment could succeed.
+				l.o.OnFailed(fmt.Errorf("write-ahead log: %w", err))
+			}
+			return err
+		})
+	}
+
+	if err := syncs.Wait(); err != nil {
+		return err
+	}
+	return l.syncAtOnce(segments[next:])
+}
