@@ -16,6 +16,8 @@ const (
 	syncDepth = 16
 	// fastRate is in bytes per second. A disk that fills a file faster also completes a syncfs quickly.
 	fastRate = 200e6
+	// A checkpoint that ends within quickCheckpoint cannot delay a commit for longer, and is cheaper with a syncfs.
+	quickCheckpoint = 750 * time.Millisecond
 	// A checkpoint that is late and below scarceRate after a quarter of its segments lacks disk operations. Larger files
 	// need fewer for each byte.
 	scarceRate = 50e6
@@ -76,7 +78,13 @@ func (l *Log) needsBound(segments int, s schedule) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	active := l.mu.active
-	return active != nil && active.capacity() >= heavySize && max(segments, len(active.segments)) > queueSegments
+	if active == nil || active.capacity() < heavySize {
+		return false
+	}
+
+	segments = max(segments, len(active.segments))
+	expected := time.Duration(segments) * l.maintenance.perSegment
+	return segments > queueSegments && (expected == 0 || expected > quickCheckpoint)
 }
 
 // extendIfScarce takes a checkpoint that has reached segment i of n.

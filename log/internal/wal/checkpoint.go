@@ -139,13 +139,17 @@ func (l *Log) retire(f *file) error {
 		segments = segments[1:]
 	}
 
+	began := l.o.Clock.Steady()
 	why := gate.Copy("the synced segments", l.syncSpread(segments, schedule{
-		began:    l.o.Clock.Steady(),
+		began:    began,
 		expected: min(filledIn, f.busyWithin()),
 		file:     f,
 		heavy:    busy && f.capacity() >= heavySize,
 		fast:     float64(f.used()) > fastRate*filledIn.Seconds(),
 	}))
+	if len(segments) > queueSegments {
+		l.maintenance.perSegment = (l.o.Clock.Steady() - began) / time.Duration(len(segments))
+	}
 
 	size, covered := l.nextSize(f, filledIn), f.segments
 	if err := l.o.Gate.Pass(f.Name(), why, func() error { return l.prepare(f, size) }); err != nil {

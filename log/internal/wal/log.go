@@ -106,7 +106,8 @@ type Log struct {
 	maintenance struct {
 		ioMutex
 		generation uint64
-		retryAt    time.Time // of creating a file
+		perSegment time.Duration // in the last checkpoint of more than queueSegments, or 0
+		retryAt    time.Time     // of creating a file
 	}
 
 	mu struct {
