@@ -9,8 +9,8 @@ const (
 	bulkGap = time.Second
 	// maxYield is well below the request timeouts of clients, whose retries could store a batch twice.
 	maxYield = 5 * time.Second
-	// smallLead is how long a large frame waits before small ones stop passing it.
-	smallLead = 30 * time.Second
+	// smallLead is how long a large frame waits before small ones stop passing it. With maxYield it stays below 30 s.
+	smallLead = 15 * time.Second
 )
 
 // bulkMeter ranks a connection's frames by its recent bytes. The frames of a bulk load can fill the budget while they wait
