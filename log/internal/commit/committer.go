@@ -263,8 +263,14 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 			prepared = append(prepared, m)
 		}
 	}
+
+	early, err := c.o.WAL.TakeEarlyCommits()
+	if err != nil {
+		return c.o.Fail(fmt.Errorf("sync: %w", err))
+	}
+
 	c.points.write(&c.plan)
-	begun := c.o.Clock.Steady()
+	begun := c.o.Clock.Steady() - early
 	if err := c.syncer.sync(&c.plan); err != nil {
 		return c.o.Fail(fmt.Errorf("sync: %w", err))
 	}

@@ -71,6 +71,43 @@ func TestBulkRoundExtendsTheFilesWithinTheirLimits(t *testing.T) {
 	}
 }
 
+func TestBulkLoadReachesTheLimitOnASmallDisk(t *testing.T) {
+	const maxBytes = 8 << 20
+	r := newBulkRig(t, diskWithFree{vfs.Memory(), 16 << 20}, maxBytes)
+	r.o.SyncMany = func(int, func(int) error) error { return nil }
+	r.o.SyncWritten = r.o.SyncMany
+	for range 100 {
+		r.addRound(roundEntries)
+		check(t, r.Maintain())
+	}
+
+	if size := r.Stats().Size; size < maxBytes*3/4 || size > maxBytes {
+		t.Errorf("the files have %d bytes, want nearly %d", size, maxBytes)
+	}
+}
+
+func TestCommitWithinAddIsTimedAndReportsItsFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.Inject(vfs.Memory())
+		r := newBulkRig(t, disk, 0)
+		r.o.Clock = clock.System
+		disk.Hook(func(op vfs.Op, _ string) error {
+			if op != vfs.OpSync {
+				return nil
+			}
+			time.Sleep(time.Second)
+			return syscall.EIO
+		})
+
+		for i := range bulkSegments {
+			r.Add(bulkEntry(i), r.segment)
+		}
+		if took, failure := r.TakeEarlyCommits(); took != time.Second || !errors.Is(failure, syscall.EIO) {
+			t.Errorf("the commit took %v, and reported %v", took, failure)
+		}
+	})
+}
+
 func TestLightRoundsChangeNoFileSize(t *testing.T) {
 	r := newBulkRig(t, vfs.Memory(), 0)
 	for range 7 {

@@ -1,5 +1,10 @@
 package wal
 
+import (
+	"sync/atomic"
+	"time"
+)
+
 // A round of manySegments and bulkBytes shows a bulk load on many partitions. If such a round overflows, it takes a disk
 // operation for each of them, and so starves the checkpoint that would free space.
 const bulkBytes = 256 << 10
@@ -32,11 +37,34 @@ func (l *Log) makeSpaceLocked(n int) {
 		return
 	}
 
-	if err := l.commitLocked(); err == nil && rotate { // Commit and Maintain return the error.
+	began := l.o.Clock.Steady()
+	err := l.commitLocked()
+	l.early.took.Add(int64(l.o.Clock.Steady() - began))
+
+	switch {
+	case err != nil:
+		l.early.err.Store(new(err))
+	case rotate:
 		f.full = true
 		l.rotateLocked()
 		l.kick()
 	}
+}
+
+// earlyCommits is the outcome of the commits within Add.
+type earlyCommits struct {
+	took atomic.Int64
+	err  atomic.Pointer[error]
+}
+
+// TakeEarlyCommits returns the time that Add has spent in commits since the last call, and whether one has ever failed.
+// A round that ends with Discard would not learn of that.
+func (l *Log) TakeEarlyCommits() (time.Duration, error) {
+	took := time.Duration(l.early.took.Swap(0))
+	if err := l.early.err.Load(); err != nil {
+		return took, *err
+	}
+	return took, nil
 }
 
 // extendLocked sets the limit of the active file for a load on so many segments.

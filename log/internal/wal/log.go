@@ -102,6 +102,7 @@ type Log struct {
 	live       liveCounts
 	load       load
 	allowed    allowance
+	early      earlyCommits
 
 	maintenance struct {
 		ioMutex

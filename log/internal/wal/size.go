@@ -27,7 +27,8 @@ const (
 
 // nextSize returns the size of f for its next use. A file that does not exist yet has the size 0.
 func (l *Log) nextSize(f *file, filledIn time.Duration) int64 {
-	grow := f.size == 0 || (f.full && f.limit == 0 && l.urgent.Load() == 0)
+	extensible := f.limit >= cmp.Or(l.o.MaxBytes/2, usualSize) // On a small disk, commits cannot extend it that far.
+	grow := f.size == 0 || (f.full && !extensible && l.urgent.Load() == 0)
 	if !grow && f.size <= usualSize {
 		return f.size
 	}
