@@ -23,7 +23,7 @@ import (
 const (
 	// maxTailBytes is the most that one log puts into the write-ahead log in one round. Above it, writing the bytes
 	// twice costs more than syncing the segment.
-	maxTailBytes = 96 << 10
+	maxTailBytes = wal.MaxEntry
 	// maxDirectTailBytes replaces maxTailBytes while syncing the segments is measured to be cheaper.
 	maxDirectTailBytes = 4 << 10
 	// The tails of all logs together may take minBufferedBytes, or one bufferedShare-th as much as the write buffers.

@@ -255,8 +255,17 @@ func (c *Committer) round(finish func(synced []*Member)) {
 func (c *Committer) commit(members []*Member, finish func(synced []*Member)) error {
 	defer c.plan.reset()
 	c.plan.probe = c.route.probe.segments
+	c.o.WAL.BeginRound()
+
+	var early time.Duration // in commits of the write-ahead log
 	prepared := members[:0]
 	for _, m := range members {
+		took, err := c.o.WAL.MakeSpace()
+		if err != nil {
+			return c.o.Fail(fmt.Errorf("sync: %w", err))
+		}
+		early += took
+
 		m.queued.Store(false)
 		m.deferred.Store(false)
 		if m.Log.Prepare(&c.plan) {
@@ -264,11 +273,7 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 		}
 	}
 
-	early, err := c.o.WAL.TakeEarlyCommits()
-	if err != nil {
-		return c.o.Fail(fmt.Errorf("sync: %w", err))
-	}
-
+	c.syncer.nanos.Add(int64(early))
 	c.points.write(&c.plan)
 	begun := c.o.Clock.Steady() - early
 	if err := c.syncer.sync(&c.plan); err != nil {

@@ -30,7 +30,9 @@ func countLive(fsys vfs.FS, dir string) (Report, error) {
 
 // addRound commits n entries, and returns how many the log has taken.
 func (r *rig) addRound(n int) (taken int) {
+	r.BeginRound()
 	for i := range n {
+		must(r.MakeSpace())
 		if r.Add(bulkEntry(i), r.segment) {
 			taken++
 		}
@@ -86,7 +88,7 @@ func TestBulkLoadReachesTheLimitOnASmallDisk(t *testing.T) {
 	}
 }
 
-func TestCommitWithinAddIsTimedAndReportsItsFailure(t *testing.T) {
+func TestCommitWithinARoundIsTimedAndReportsItsFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.Inject(vfs.Memory())
 		r := newBulkRig(t, disk, 0)
@@ -102,10 +104,21 @@ func TestCommitWithinAddIsTimedAndReportsItsFailure(t *testing.T) {
 		for i := range bulkSegments {
 			r.Add(bulkEntry(i), r.segment)
 		}
-		if took, failure := r.TakeEarlyCommits(); took != time.Second || !errors.Is(failure, syscall.EIO) {
+		if took, failure := r.MakeSpace(); took != time.Second || !errors.Is(failure, syscall.EIO) {
 			t.Errorf("the commit took %v, and reported %v", took, failure)
 		}
 	})
+}
+
+func TestOverflowingRoundsAreNoBulkLoad(t *testing.T) {
+	r := newBulkRig(t, vfs.Memory(), 0)
+	for range 100 {
+		r.addRound(1)
+	}
+
+	if size := r.Stats().Size; size != 2*initialSize {
+		t.Errorf("the files have %d bytes", size)
+	}
 }
 
 func TestLightRoundsChangeNoFileSize(t *testing.T) {
@@ -152,6 +165,9 @@ func (d *slowDisk) round(l *Log, number int) error {
 
 	operations := 2
 	for i := range roundEntries {
+		if _, err := l.MakeSpace(); err != nil {
+			return err
+		}
 		if !l.Add(bulkEntry(number*roundEntries+i), d) {
 			operations++
 		}

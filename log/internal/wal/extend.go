@@ -9,7 +9,10 @@ import (
 // operation for each of them, and so starves the checkpoint that would free space.
 const bulkBytes = 256 << 10
 
-// demand is what Add was offered since the last commit.
+// MaxEntry is the size of the data for which MakeSpace provides.
+const MaxEntry = 96 << 10
+
+// demand is what Add was offered in this round, since the last commit.
 type demand struct{ entries, bytes int }
 
 func (d demand) isBulk() bool { return d.entries >= manySegments && d.bytes >= bulkBytes }
@@ -17,10 +20,23 @@ func (d demand) isBulk() bool { return d.entries >= manySegments && d.bytes >= b
 // capacity is how much f may hold in its current use.
 func (f *file) capacity() int64 { return max(f.size, f.limit) }
 
-// makeSpaceLocked precedes the addition of an entry of n bytes. Under a bulk load it lets commits extend the active file,
-// which needs neither a checkpoint nor zeros. A round that does not fit continues in another frame, or in the other file.
-func (l *Log) makeSpaceLocked(n int) {
+// roundState lets a round without entries pass without Log.mu.
+type roundState struct {
+	begun atomic.Bool // since the last Add
+	tight atomic.Bool // a bulk load's next entry may not fit
+}
+
+// BeginRound precedes the entries of a commit round.
+func (l *Log) BeginRound() { l.round.begun.Store(true) }
+
+// noteDemandLocked precedes the addition of an entry of n bytes. Under a bulk load it lets commits extend the active file,
+// which needs neither a checkpoint nor zeros.
+func (l *Log) noteDemandLocked(n int) {
 	m, f := &l.mu, l.mu.active
+	if l.round.begun.Swap(false) {
+		m.demand = demand{}
+	}
+
 	m.demand.entries++
 	m.demand.bytes += n
 	if f == nil || f.broken || (f.limit == 0 && !m.demand.isBulk()) {
@@ -31,40 +47,35 @@ func (l *Log) makeSpaceLocked(n int) {
 		l.extendLocked(f, len(f.segments))
 	}
 
-	frame := l.frameSizeLocked(n)
-	rotate := f.used()+frame > f.capacity() && m.standby != nil
+	next := l.frameSizeLocked(n + entryHeaderSize + MaxEntry)
+	l.round.tight.Store(next > min(f.capacity()-f.used(), maxFrameSize))
+}
+
+// MakeSpace precedes each Add. If the round of a bulk load does not fit, it commits the entries so far, and the round
+// continues in another frame or in the other file. It returns the time of that commit. The caller must hold no
+// partition's lock, because the disk may stall.
+func (l *Log) MakeSpace() (time.Duration, error) {
+	if !l.round.tight.Swap(false) {
+		return 0, nil
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.mu.active
+	frame := l.frameSizeLocked(MaxEntry)
+	rotate := f != nil && l.mu.standby != nil && f.used()+frame > f.capacity()
 	if !rotate && frame <= maxFrameSize {
-		return
+		return 0, nil
 	}
 
 	began := l.o.Clock.Steady()
 	err := l.commitLocked()
-	l.early.took.Add(int64(l.o.Clock.Steady() - began))
-
-	switch {
-	case err != nil:
-		l.early.err.Store(new(err))
-	case rotate:
+	if err == nil && rotate {
 		f.full = true
 		l.rotateLocked()
 		l.kick()
 	}
-}
-
-// earlyCommits is the outcome of the commits within Add.
-type earlyCommits struct {
-	took atomic.Int64
-	err  atomic.Pointer[error]
-}
-
-// TakeEarlyCommits returns the time that Add has spent in commits since the last call, and whether one has ever failed.
-// A round that ends with Discard would not learn of that.
-func (l *Log) TakeEarlyCommits() (time.Duration, error) {
-	took := time.Duration(l.early.took.Swap(0))
-	if err := l.early.err.Load(); err != nil {
-		return took, *err
-	}
-	return took, nil
+	return l.o.Clock.Steady() - began, err
 }
 
 // extendLocked sets the limit of the active file for a load on so many segments.

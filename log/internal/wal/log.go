@@ -102,7 +102,7 @@ type Log struct {
 	live       liveCounts
 	load       load
 	allowed    allowance
-	early      earlyCommits
+	round      roundState
 
 	maintenance struct {
 		ioMutex
@@ -176,7 +176,7 @@ func (l *Log) Add(e Entry, seg Segment) bool {
 		return false
 	}
 
-	l.makeSpaceLocked(len(e.Data))
+	l.noteDemandLocked(len(e.Data))
 	m, f := &l.mu, l.mu.active
 	used := max(len(m.frame), frameHeaderSize)
 	plain := used + entryHeaderSize + len(e.Data)

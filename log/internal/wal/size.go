@@ -27,8 +27,7 @@ const (
 
 // nextSize returns the size of f for its next use. A file that does not exist yet has the size 0.
 func (l *Log) nextSize(f *file, filledIn time.Duration) int64 {
-	extensible := f.limit >= cmp.Or(l.o.MaxBytes/2, usualSize) // On a small disk, commits cannot extend it that far.
-	grow := f.size == 0 || (f.full && !extensible && l.urgent.Load() == 0)
+	grow := f.size == 0 || (f.full && l.urgent.Load() == 0)
 	if !grow && f.size <= usualSize {
 		return f.size
 	}
@@ -39,7 +38,10 @@ func (l *Log) nextSize(f *file, filledIn time.Duration) int64 {
 	if l.o.MaxBytes == 0 && f.size > max(usualSize, 2*l.shareOf(spare)) {
 		return usualSize
 	}
-	if !grow {
+
+	// Commits extend a file without zeros, but on a small disk not up to its limit.
+	extensible := f.limit > 0 && f.limit >= l.sizeLimit(f.limitFor, spare)&^(blockSize-1)
+	if !grow || extensible {
 		return f.size
 	}
 
