@@ -18,39 +18,42 @@ func TestOnlyColdReadsWaitForTheirTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	_, err = f.Write(make([]byte, 2*size))
-	if err = errors.Join(err, f.Sync()); err != nil {
+
+	// Without readahead, only Prefetch decides what is cached.
+	_, err = f.Write(make([]byte, 4*size))
+	if err = errors.Join(err, f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)); err != nil {
 		t.Fatal(err)
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		p := congested()
 		p.turn <- struct{}{} // another operation has the turn
-		waited := func() time.Duration {
-			began := time.Now()
-			p.Prefetch(f, 0, size)
-			return time.Since(began)
+		waits := func() (n int) {
+			for range 20 {
+				began := time.Now()
+				p.Prefetch(f, 0, size)
+				if time.Since(began) > 0 {
+					n++
+				}
+			}
+			return n
 		}
-		if got := waited(); got != 0 {
-			t.Errorf("a cached read waited %v", got)
+		if got := waits(); got != 0 {
+			t.Errorf("%d cached reads have waited", got)
 		}
-		var fs unix.Statfs_t
-		// RWF_NOWAIT starts a readahead. If the disk completes that within the call, the kernel reports the page as cached,
-		// which under load happens to about one evicted page in ten.
-		const samples = 20
-		cold := 0
-		for range samples {
-			if err := errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), unix.Fstatfs(int(f.Fd()), &fs)); err != nil {
+
+		for name, evicted := range map[string][2]int64{"the range": {0, 2 * size}, "its readahead": {2 * size, 2 * size}} {
+			p.until.Store(int64(p.clock.Steady() + time.Hour))
+			if err := unix.Fadvise(int(f.Fd()), evicted[0], evicted[1], unix.FADV_DONTNEED); err != nil {
 				t.Fatal(err)
 			}
-			if waited() == maxWait {
-				cold++
+
+			if waits() == 0 && TakesHints(f) {
+				t.Errorf("no read has waited for %s", name)
 			}
-		}
-		if cold == 0 && (fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC) {
-			t.Errorf("none of %d cold reads waited for its turn", samples)
-		}
-		if got := waited(); got != 0 {
-			t.Errorf("a prefetched read waited %v", got)
+			if got := waits(); got != 0 {
+				t.Errorf("%d reads have waited after %s was prefetched", got, name)
+			}
 		}
 	})
 }
