@@ -28,7 +28,7 @@ func (p *Priority) Prefetch(f *os.File, pos, n int64) {
 		return
 	}
 
-	farthest, found := lastUncached(f, pos, n)
+	farthest, found := lastUncached(f, pos, n, min(aheadFactor*n, p.reach(f)))
 	if !found || !TakesHints(f) {
 		return
 	}
@@ -47,7 +47,7 @@ func (p *Priority) Prefetch(f *os.File, pos, n int64) {
 
 // lastUncached returns the position of the last page of a range or its readahead that is not cached. Unlike a read
 // with RWF_NOWAIT, it starts no readahead.
-func lastUncached(f *os.File, pos, n int64) (at int64, found bool) {
+func lastUncached(f *os.File, pos, n, ahead int64) (at int64, found bool) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, false
@@ -56,7 +56,7 @@ func lastUncached(f *os.File, pos, n int64) (at int64, found bool) {
 	page := int64(unix.Getpagesize())
 	from := pos - pos%page
 	end := pos + n
-	length := min(end+min(aheadFactor*n, maxAhead), info.Size()) - from
+	length := min(end+ahead, info.Size()) - from
 
 	var mapped []byte // It is never accessed, so a truncation causes no SIGBUS.
 	withDescriptor(f, func(fd int) { mapped, _ = unix.Mmap(fd, from, int(length), unix.PROT_READ, unix.MAP_SHARED) })

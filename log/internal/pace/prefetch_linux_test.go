@@ -28,6 +28,7 @@ func TestOnlyColdReadsWaitForTheirTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := congested()
 		p.turn <- struct{}{} // another operation has the turn
+		p.readahead.once.Do(func() { p.readahead.bytes = 2 * size })
 		waits := func() (n int) {
 			for range 20 {
 				began := time.Now()
@@ -54,6 +55,11 @@ func TestOnlyColdReadsWaitForTheirTurn(t *testing.T) {
 			if got := waits(); got != 0 {
 				t.Errorf("%d reads have waited after %s was prefetched", got, name)
 			}
+		}
+
+		p.readahead.bytes = 128 << 10
+		if err := unix.Fadvise(int(f.Fd()), 2*size, 0, unix.FADV_DONTNEED); err != nil || waits() != 0 {
+			t.Errorf("a cached read has waited for a small readahead (error %v)", err)
 		}
 	})
 }

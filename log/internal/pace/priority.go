@@ -1,6 +1,7 @@
 package pace
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +34,11 @@ type Priority struct {
 
 	writers atomic.Int64        // that are open
 	syncing *semaphore.Weighted // the bytes of the steps that Writers are syncing
+
+	readahead struct { // of the device
+		once  sync.Once
+		bytes int64
+	}
 }
 
 // NewPriority returns the Priority of an idle disk.
