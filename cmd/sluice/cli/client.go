@@ -243,10 +243,12 @@ func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	}
 	d.mu.addr, d.mu.err = addr, err
 	d.mu.missed = d.mu.missed || err != nil
-	if err == nil {
-		d.mu.addr, conn = "", &watchedConn{Conn: conn, silence: &d.silence, addr: addr, firstRead: d.noteFirstRead}
+	if err != nil {
+		return nil, &dialError{addr: addr, cause: err}
 	}
-	return conn, err
+
+	d.mu.addr = ""
+	return &watchedConn{Conn: conn, silence: &d.silence, addr: addr, firstRead: d.noteFirstRead}, nil
 }
 
 func (d *dialer) open(ctx context.Context, addr string) (net.Conn, error) {
@@ -301,7 +303,7 @@ func (c *client) explain(err error) error {
 	if err == nil || codeOf(err) != exitUnreachable && !errors.Is(err, kgo.ErrClientClosed) && !errors.Is(err, errHandshake) {
 		return closedEarly(c, err)
 	}
-	addr, cause := c.dialer.failed()
+	addr, cause := c.dialer.unreachable(err)
 	switch {
 	case tlsAlert(err) != nil: // a client's certificate is judged after its connection is made
 		return failf(exitUnreachable, "%s: %s", strings.Join(c.dialer.seeds, ","), why(err))
