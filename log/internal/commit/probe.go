@@ -36,13 +36,12 @@ func (c *choice) observeWidth(now time.Duration, p *Plan, took time.Duration) {
 	case took > slowProbe && took.Seconds() > 2*c.cost:
 		c.probe = probe{}
 		c.endTrial(took.Seconds())
+	case 2*p.diverted > c.probe.goal: // A round that fills the last step may be rare.
+		c.probe = probe{}
+		c.start = now // The trial gets a whole window to settle.
 	case p.diverted == c.probe.segments:
 		c.probe.segments *= 2
 		c.probe.advanced = true
-		if c.probe.segments > c.probe.goal {
-			c.probe = probe{}
-			c.start = now // The trial gets a whole window to settle.
-		}
 	}
 }
 

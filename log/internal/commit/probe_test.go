@@ -43,3 +43,23 @@ func TestProbeLetsCheaperSegmentsWin(t *testing.T) {
 		t.Error("the write-ahead log is still in use")
 	}
 }
+
+// A probe syncs its segments one by one, which costs more than either route, so it must not wait for an unusually wide round.
+func TestProbeEndsAtHalfOfTheWidestRound(t *testing.T) {
+	for widest := 4*firstProbe + 1; widest < 600; widest++ {
+		for _, appends := range []int{widest / 2, widest/2 + 1} {
+			c := choice{trial: true, probe: probe{segments: firstProbe, goal: widest}}
+			for range 7 {
+				p := Plan{probe: c.probe.segments}
+				for range appends {
+					p.Diverts()
+				}
+				c.observeWidth(0, &p, time.Millisecond)
+			}
+
+			if ended := c.probe.segments == 0; ended != (appends > widest/2) || !c.trial {
+				t.Fatalf("rounds of %d appends after one of %d: %+v", appends, widest, c)
+			}
+		}
+	}
+}
