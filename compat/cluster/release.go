@@ -34,6 +34,7 @@ var releases = [...]release{
 	{commit: "65430c51", variable: "SLUICE_RELEASE_07_BIN"},
 	{commit: "ffb3d521", variable: "SLUICE_RELEASE_08_BIN"},
 	{commit: "3bcef3ec", variable: "SLUICE_RELEASE_09_BIN"},
+	{commit: "f8ab2d1a", variable: "SLUICE_RELEASE_10_BIN"},
 }
 
 // ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. compat/release.sh builds it
