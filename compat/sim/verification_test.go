@@ -78,9 +78,11 @@ func TestMarkerDuringVerification(t *testing.T) {
 		t.Fatalf("the previous transaction's marker voided the guard: %v", err)
 	}
 
-	// A delayed batch of the previous epoch holds a guard while a marker of a later epoch ends the open transaction. That
-	// guard must not begin a transaction that the coordinator does not know.
+	// A delayed batch of the previous epoch gets no guard that could begin a transaction that the coordinator does not know.
 	late := guardFor(owner.Epoch - 1)
+	if late != 0 {
+		t.Error("a batch of the previous epoch got a guard")
+	}
 	run(abort)
 	marked()
 	if err := write(late); !errors.Is(err, kerr.InvalidTxnState) {

@@ -69,6 +69,10 @@ func (s *State) Check(b Batch, o CheckOptions) (Verdict, error) {
 	if b.Marker != Data {
 		return Verdict{}, checkMarker(&v, b, o)
 	}
+	if b.Epoch < v.epoch {
+		return Verdict{}, kafkaproto.Faultf(kerr.InvalidProducerEpoch,
+			"epoch %d of producer %d is older than %d, the last one seen here", b.Epoch, b.Producer, v.epoch)
+	}
 	if o.Origin == Client {
 		if d, ok := s.duplicate(&v, b); ok {
 			return d, nil
@@ -79,12 +83,6 @@ func (s *State) Check(b Batch, o CheckOptions) (Verdict, error) {
 		if err := s.checkVerified(&v, b, o); err != nil {
 			return Verdict{}, err
 		}
-	}
-	if b.Epoch < v.epoch {
-		return Verdict{}, kafkaproto.Faultf(kerr.InvalidProducerEpoch,
-			"epoch %d of producer %d is older than %d, the last one seen here", b.Epoch, b.Producer, v.epoch)
-	}
-	if o.Origin == Client {
 		if err := s.checkSequence(&v, b); err != nil {
 			return Verdict{}, err
 		}
@@ -142,20 +140,9 @@ func (s *State) duplicate(v *view, b Batch) (Verdict, bool) {
 // checkSequence is row 14. Unknown state, the one of a producer that expired too, accepts any first
 // sequence; a new epoch begins at 0; otherwise the batches follow one another.
 func (s *State) checkSequence(v *view, b Batch) error {
-	if w, ok := s.verifications[b.Producer]; ok && b.Transactional {
-		if w.bumps && b.BaseSequence != 0 && v.n == 0 {
-			return outOfOrder(b,
-				"an unknown producer must start at sequence 0 with transaction version 2")
-		}
-		if b.BaseSequence > w.lowest {
-			return kafkaproto.Faultf(kerr.OutOfOrderSequenceNumber,
-				"sequence %d of producer %d, epoch %d: sequence %d must be written first",
-				b.BaseSequence, b.Producer, b.Epoch, w.lowest)
-		}
-	}
 	switch {
 	case v.epoch == noEpoch:
-		return nil
+		return s.checkFirstSequence(b)
 	case b.Epoch != v.epoch:
 		if b.BaseSequence != 0 {
 			return outOfOrder(b, "a new epoch begins at 0")
@@ -172,6 +159,23 @@ func (s *State) checkSequence(v *view, b Batch) error {
 	return kafkaproto.Faultf(kerr.OutOfOrderSequenceNumber,
 		"sequence %d of producer %d, epoch %d, does not follow %d", b.BaseSequence, b.Producer,
 		b.Epoch, last)
+}
+
+// checkFirstSequence keeps the first batches of an unknown producer in order while they are verified. A known producer
+// needs no such check, and must not get it: a rejected batch from an earlier transaction can have set the lowest sequence (P10).
+func (s *State) checkFirstSequence(b Batch) error {
+	w, ok := s.verifications[b.Producer]
+	switch {
+	case !ok || !b.Transactional || w.epoch != b.Epoch:
+		return nil
+	case w.bumps && b.BaseSequence != 0:
+		return outOfOrder(b, "an unknown producer must start at sequence 0 with transaction version 2")
+	case b.BaseSequence > w.lowest:
+		return kafkaproto.Faultf(kerr.OutOfOrderSequenceNumber,
+			"sequence %d of producer %d, epoch %d: sequence %d must be written first",
+			b.BaseSequence, b.Producer, b.Epoch, w.lowest)
+	}
+	return nil
 }
 
 func outOfOrder(b Batch, why string) error {
@@ -220,12 +224,16 @@ type verification struct {
 }
 
 // BeginVerification notes that the coordinator is being asked about the batch, and gives the guard
-// to show to Check with it; 0 when no question is needed or Admit rejects it. epochBumps is true for transaction
-// version 2 (row 20).
+// to show to Check with it; 0 when no question is needed, or Check or Admit will reject the batch in any case. epochBumps
+// is true for transaction version 2 (row 20).
 func (s *State) BeginVerification(b Batch, epochBumps bool, nowMs int64) Guard {
 	if s.HasOpenTxn(b.Producer, b.Epoch) || s.Admit(b.Producer, b.Sender) != nil {
 		return 0
 	}
+	if known, _ := s.get(b.Producer); b.Epoch < known.epoch {
+		return 0
+	}
+
 	v, ok := s.verifications[b.Producer]
 	switch {
 	case !ok:
@@ -239,7 +247,7 @@ func (s *State) BeginVerification(b Batch, epochBumps bool, nowMs int64) Guard {
 	case b.Epoch == v.epoch:
 		v.lowest = min(v.lowest, b.BaseSequence)
 	case b.Epoch > v.epoch:
-		v.epoch, v.lowest = b.Epoch, b.BaseSequence
+		v = verification{guard: v.guard, epoch: b.Epoch, lowest: b.BaseSequence, bumps: epochBumps, at: nowMs, payer: v.payer}
 	}
 	s.verifications[b.Producer] = v
 	return v.guard

@@ -454,6 +454,7 @@ func TestGuardSurvivesOnlyItsEpochsMarker(t *testing.T) {
 			b := txn(data(1, 1, 0, 2, 1))
 			guard := s.BeginVerification(b, c.bumps, 0)
 			s.Append(c.marker, 0)
+			b.Epoch = c.marker.Epoch // An older epoch is rejected whatever its guard.
 			if _, err := s.Check(b, CheckOptions{Verify: true, Guard: guard}); !errors.Is(err, c.want) {
 				t.Errorf("got %v, want %v", err, c.want)
 			}
