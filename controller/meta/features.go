@@ -156,6 +156,9 @@ func (e *execution) updateFeatures(c UpdateFeatures) (Result, error) {
 	}
 	level := map[string]int16{feature.Name: int16(e.image.FeatureLevel())}
 	for _, u := range c.Updates {
+		if changesNothing(u) {
+			continue
+		}
 		have, ok := level[u.Name]
 		if !ok {
 			have = e.image.Feature(u.Name)
@@ -169,6 +172,22 @@ func (e *execution) updateFeatures(c UpdateFeatures) (Result, error) {
 		}
 	}
 	return FeaturesUpdated{}, nil
+}
+
+// changesNothing reports whether an update asks for what every cluster does already. `kafka-features.sh upgrade
+// --release-version` names both features. They are neither stored nor advertised, because no level of them selects anything.
+func changesNothing(u FeatureUpdate) bool {
+	if u.Type < FeatureUpgrade || u.Type > FeatureUnsafeDowngrade {
+		return false
+	}
+
+	switch u.Name {
+	case "kraft.version": // Voters can always be added and removed, so level 0 is not available.
+		return u.Level == 1
+	case "eligible.leader.replicas.version": // Raft elects only a replica with all committed records, and keeps no list of them.
+		return u.Level == 0 || u.Level == 1
+	}
+	return false
 }
 
 // refusedFeature says what is wrong with an update; "" when nothing is.
