@@ -158,9 +158,17 @@ func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 	}
 }
 
-// DescribeGroup lists the keys of a group with the given overrides, sorted by name.
+// DescribeGroup lists the keys of a group with the given overrides, sorted by name. As in Kafka, an override has its
+// stored value even while the broker's bounds clamp it, so that a tool that applies settings sees no drift.
 func (l *Layers) DescribeGroup(overrides map[string]string) []Entry {
-	entries := l.describeOverrides(groupKeys, overrides, SourceGroup, l.GroupText)
+	stored := func(name string, overrides map[string]string) (string, bool) {
+		if v, ok := overrides[name]; ok {
+			return v, true
+		}
+		return l.GroupText(name, nil)
+	}
+
+	entries := l.describeOverrides(groupKeys, overrides, SourceGroup, stored)
 	for i, e := range entries {
 		if k, ok := GroupKey(e.Name); ok && len(k.Aliases) == 0 { // Kafka lists such a key's default as its synonym
 			entries[i].Synonyms = append(e.Synonyms, Synonym{Name: k.Name, Value: new(k.Default), Source: SourceDefault})

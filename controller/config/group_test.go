@@ -18,6 +18,7 @@ func TestGroupLayers(t *testing.T) {
 	if got.DeliveryLimit != 6 || r.Layers().ValidateGroup(overrides) == nil {
 		t.Errorf("limit %d: a stored value above the broker's maximum must be clamped, and a new one rejected", got.DeliveryLimit)
 	}
+	checkValues(t, r.Layers().DescribeGroup(overrides), "share.delivery.count.limit=9 share.record.lock.duration.ms=20000")
 	if _, err := CanonicalGroup("share.delay.header", strings.Repeat("x", 1<<15)); err == nil {
 		t.Error("accepted a value that DescribeConfigs cannot encode")
 	}

@@ -158,7 +158,7 @@ func find(keys []Key, name string) (*Key, bool) {
 
 // brokerKeys joins the tables of one file each and sorts them.
 var brokerKeys = sorted(authorizationKeys, netKeys, logKeys, coordinatorKeys, tlsKeys,
-	controllerKeys, quotaKeys, replicaKeys, threadKeys, otherKeys,
+	controllerKeys, quotaKeys, replicaKeys, logDirKeys, threadKeys, otherKeys,
 	consumerKeys, streamsKeys, shareKeys, groupPluginKeys, shareTuningKeys,
 	authenticationKeys, saslKeys, tokenKeys, javaKeys, consoleKeys, applyKeys, registryKeys, remoteKeys, tieredKeys)
 

@@ -63,6 +63,13 @@ var replicaKeys = inert("Replication uses Raft instead of follower fetches", []K
 	{Name: "replica.socket.timeout.ms", Type: Int, Default: "30000"},
 })
 
+var logDirKeys = inert("A broker has one data directory", []Key{
+	{
+		Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Null: true, Valid: atLeast(0),
+		Update: Anywhere, Hidden: true,
+	},
+})
+
 var threadKeys = inert("There are no thread pools to size", []Key{
 	{Name: "background.threads", Type: Int, Default: "10", Valid: atLeast(1), Update: Anywhere},
 	{Name: "group.coordinator.background.threads", Type: Int, Default: "2", Valid: atLeast(1)},

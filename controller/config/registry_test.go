@@ -53,6 +53,7 @@ func readOnlyHere(name string) bool {
 var dynamicOnly = map[string]bool{
 	"brokersuper.users": true, "brokerallow.everyone.if.no.acl.found": true,
 	"brokerfollower.replication.throttled.rate": true, "brokerleader.replication.throttled.rate": true,
+	"brokerreplica.alter.log.dirs.io.max.bytes.per.second": true,
 }
 
 // TestRegistryIsKafkas walks Kafka's own tables: every key is here with its type, default, bounds
