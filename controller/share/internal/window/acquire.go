@@ -88,6 +88,7 @@ func (w *Window) Acquire(now coord.Now, member string, ranges []Range) (LeaseID,
 		})
 	}
 	w.leases.prune()
+	w.noteSuspects(out)
 	return l.id, out
 }
 

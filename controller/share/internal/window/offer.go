@@ -33,14 +33,16 @@ func (w *Window) MostOverdue(wall int64, within Range, limit int) Offer {
 // records past half of the delivery limit are therefore offered in ever smaller sets, and alone on the last attempt.
 func (w *Window) offer(candidates iter.Seq[run], limit int) Offer {
 	var o Offer
-	suspect := max(2, (w.Policy.DeliveryLimit+1)/2)
+	suspect := w.Policy.suspectFrom()
 	asked := limit
 	for r := range candidates {
 		if w.Reserve > 0 && r.deliveries >= w.Policy.DeliveryLimit-w.Reserve {
 			continue
 		}
 		if r.deliveries >= suspect {
-			o.Throttled, limit = true, min(limit, max(1, asked>>(r.deliveries-suspect+1)))
+			whole := min(asked, w.suspects.deliveredWith(r.First))
+			o.Throttled = true
+			limit = min(limit, max(1, whole>>(r.deliveries-suspect+1)))
 			if r.deliveries >= w.Policy.DeliveryLimit-1 {
 				limit = min(limit, 1)
 			}

@@ -34,6 +34,7 @@ type Window struct {
 	dead    deadList
 	unsaved unsaved
 
+	suspects    suspectSets
 	reasonBytes int // in dead
 	redelivered int64
 	expiries    expiries
