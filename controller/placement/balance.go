@@ -10,7 +10,7 @@ import (
 type exchange struct {
 	from, to *node
 	p, q     *part
-	price    price
+	price    copyPrice
 	// awaited means that the plan waits for p if it is moving. Idle replicas are copied at once, and would take its place.
 	awaited bool
 }
@@ -334,10 +334,7 @@ func (w *work) reorder(s spot, patient bool) bool {
 		return false
 	}
 
-	find := search{w: w, origin: s.n, away: over}
-	find.ends = func(at *stop) bool { return at.bound == nil && w.helps(s.n, at.n, over) }
-	find.prefer = func(a, b *stop) int { return cmp.Or(find.compareRoom(a, b), a.price.compare(&b.price)) }
-
+	find := search{w: w, origin: s.n, away: over, goal: totalsGoal{}}
 	ways := []freedom{direct, detours, anyTopic}
 	if patient {
 		ways = ways[:2]
@@ -350,6 +347,19 @@ func (w *work) reorder(s spot, patient bool) bool {
 	find.carry(end, Move{Cause: CauseUneven, Broker: s.n.ID, Measure: Leaders, Value: s.n.load[Leaders], Mean: w.mean[Leaders]})
 	return true
 }
+
+// totalsGoal ends a chain at a broker whose total of leaders gains from it.
+type totalsGoal struct{ plainChanges }
+
+func (totalsGoal) ends(s *search, at *stop) bool {
+	return at.bound == nil && s.w.helps(s.origin, at.n, s.away)
+}
+
+func (totalsGoal) compareEnds(s *search, a, b *stop) int {
+	return cmp.Or(s.compareRoom(a, b), a.price.compare(b.price))
+}
+
+func (totalsGoal) rests(*search, *stop) bool { return false }
 
 // helps reports whether a leader more at the one end and less at the other is more even.
 func (w *work) helps(n, far *node, over bool) bool {

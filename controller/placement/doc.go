@@ -23,6 +23,18 @@
 //
 // Leaders go back to their preferred replica without a plan: whoever leads sees to it (replica/engine).
 //
+// A leader changes without a copy, but only to a follower. So a search (search.go) finds a chain of such changes. Here
+// broker 1 leads too many partitions and broker 4 too few, and they share none:
+//
+//	           orders-3 [1 2 5]           orders-8 [2 3 5]           views-0 [3 4 6]
+//	broker 1 ───────────────────► broker 2 ───────────────► broker 3 ───────────────► broker 4
+//	origin        [2 1 5]         bound to      [3 2 5]                   [4 3 6]       end
+//	one less                      orders                                                one more
+//
+// Each arrow is one move, and each broker is a stop. The stops in between get one leader and give one. Broker 2 already had
+// its share of orders, so it is bound to pass on a leader of that topic. The search's goal says where a chain may end. Of
+// the partitions that connect two stops, it takes the one with the lowest leaderPrice. price.go has the criteria of every order.
+//
 // Invariants:
 //
 //	L1  No partition gets two replicas on one broker, nor more of them in one rack than the racks

@@ -213,7 +213,7 @@ func (w *work) cheapestFirst(from, to *node, eligible func(*part) bool) []*part 
 			led = append(led, p)
 		}
 	}
-	return byPrice(led, func(p *part) price { return w.leaderPrice(p, from, to) })
+	return byPrice(led, func(p *part) leaderPrice { return w.leaderPrice(p, from, to) }, leaderPrice.compare)
 }
 
 // passLeader makes an equally good replica the preferred leader of one partition.

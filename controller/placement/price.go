@@ -8,17 +8,16 @@ import (
 // idleRate is the bytes per second below which traffic is no reason for a copy, or for choosing a busy partition.
 const idleRate = 1 << 20
 
-// price orders the moves that all serve a purpose. An earlier element counts before a later one, and less is better.
-type price [8]float64
+// A price orders the moves that all serve a purpose (L9). Each kind of move has its own type. In all of them an earlier
+// field counts before a later one, and less is better.
 
-func (a *price) compare(b *price) int {
-	for at := range a {
-		switch d := a[at] - b[at]; {
-		case d < -least:
-			return -1
-		case d > least:
-			return 1
-		}
+// compareAmounts ignores the errors of floating point.
+func compareAmounts(a, b float64) int {
+	switch d := a - b; {
+	case d < -least:
+		return -1
+	case d > least:
+		return 1
 	}
 	return 0
 }
@@ -31,14 +30,14 @@ func oneIf(condition bool) int {
 }
 
 // byPrice returns the partitions, the cheapest first. Equal ones keep their order.
-func byPrice(parts []*part, priceOf func(*part) price) []*part {
-	prices := make([]price, len(parts))
+func byPrice[P any](parts []*part, priceOf func(*part) P, compare func(a, b P) int) []*part {
+	prices := make([]P, len(parts))
 	order := make([]int, len(parts))
 	for at, p := range parts {
 		prices[at] = priceOf(p)
 		order[at] = at
 	}
-	slices.SortFunc(order, func(a, b int) int { return cmp.Or(prices[a].compare(&prices[b]), cmp.Compare(a, b)) })
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(compare(prices[a], prices[b]), cmp.Compare(a, b)) })
 
 	sorted := make([]*part, len(parts))
 	for at := range sorted {
@@ -47,16 +46,36 @@ func byPrice(parts []*part, priceOf func(*part) price) []*part {
 	return sorted
 }
 
-// leaderPrice is the price of a change of p's leader.
-func (w *work) leaderPrice(p *part, from, to *node) price {
+// leaderPrice is the price of a change of a partition's leader.
+type leaderPrice struct {
+	topicHarm    int     // by which the leaders of its topic become less even
+	coordinators int     // 1 if a coordinator moves although its topic gains nothing
+	topicSurplus int32   // leaders of the topic that the new leader has more than the old one
+	lastingRate  float64 // that the new leader gets; set only in a chain for traffic
+	disturbance  float64 // the traffic that is interrupted
+	bytes        int64
+}
+
+func (a leaderPrice) compare(b leaderPrice) int {
+	return cmp.Or(
+		cmp.Compare(a.topicHarm, b.topicHarm),
+		cmp.Compare(a.coordinators, b.coordinators),
+		cmp.Compare(a.topicSurplus, b.topicSurplus),
+		compareAmounts(a.lastingRate, b.lastingRate),
+		compareAmounts(a.disturbance, b.disturbance),
+		cmp.Compare(a.bytes, b.bytes),
+	)
+}
+
+func (w *work) leaderPrice(p *part, from, to *node) leaderPrice {
 	t := p.topic
 	harm := t.leaderHarm(from, -1) + t.leaderHarm(to, 1)
-	return price{
-		float64(max(harm, 0)),
-		float64(oneIf(t.coordinates && harm >= 0)),
-		float64(t.on(to).leaders - t.on(from).leaders),
-		w.disturbance(Rate, from, to, p.In+p.Out),
-		float64(p.Bytes),
+	return leaderPrice{
+		topicHarm:    max(harm, 0),
+		coordinators: oneIf(t.coordinates && harm >= 0),
+		topicSurplus: t.on(to).leaders - t.on(from).leaders,
+		disturbance:  w.disturbance(Rate, from, to, p.In+p.Out),
+		bytes:        p.Bytes,
 	}
 }
 
@@ -69,35 +88,98 @@ func (w *work) disturbance(m Measure, from, to *node, rate float64) float64 {
 	return rate
 }
 
-// copyPrice is the price of an exchange that evens out a measure, and moves the load v.
-func (w *work) copyPrice(x *exchange, v load, m Measure) price {
-	harm, lean := x.replicaSpread()
-	harms := oneIf(harm > 0) + oneIf(w.overloads(x, v, lastingWritten))
-	// A topic whose leaders a copy does not spread now may have no replicas for that later.
-	spreads := -float64(oneIf(x.leaderHarm() < 0))
+// copyPrice is the price of an exchange that evens out a measure.
+type copyPrice struct {
+	harms        int     // of two: a topic's replicas become less even, and a broker writes too much
+	keepsLeaders int     // 1 unless it spreads a topic's leaders, for which there may be no replicas later
+	bytesLoss    float64 // the negative gain, if the measure is Bytes
+	unhelped     int     // of the four bounds that it could bring the two brokers closer to; helping both saves a move
+	turn         int     // 0 and 1 for a still and a moving partition of a hot topic, and otherwise 2
+	topicSurplus float64 // the negative lean of replicaSpread
+	disturbance  float64 // the traffic that is interrupted
+	countLoss    float64 // the negative gain, if the measure is a count
+	bytes        int64
+}
 
-	disturbance := w.disturbance(Written, x.from, x.to, x.p.In)
+func (a *copyPrice) compare(b *copyPrice) int {
+	return cmp.Or(
+		cmp.Compare(a.harms, b.harms),
+		cmp.Compare(a.keepsLeaders, b.keepsLeaders),
+		compareAmounts(a.bytesLoss, b.bytesLoss),
+		cmp.Compare(a.unhelped, b.unhelped),
+		cmp.Compare(a.turn, b.turn),
+		compareAmounts(a.topicSurplus, b.topicSurplus),
+		compareAmounts(a.disturbance, b.disturbance),
+		compareAmounts(a.countLoss, b.countLoss),
+		cmp.Compare(a.bytes, b.bytes),
+	)
+}
+
+// copyPrice prices an exchange that evens out m, and moves the load v.
+func (w *work) copyPrice(x *exchange, v load, m Measure) copyPrice {
+	harm, lean := x.replicaSpread()
+	price := copyPrice{
+		harms:        oneIf(harm > 0) + oneIf(w.overloads(x, v, lastingWritten)),
+		keepsLeaders: oneIf(x.leaderHarm() >= 0),
+		topicSurplus: -lean,
+		disturbance:  w.disturbance(Written, x.from, x.to, x.p.In),
+		bytes:        x.bytes(),
+	}
 	if x.q != nil {
-		disturbance += x.q.In
+		price.disturbance += x.q.In
 	}
 
 	gain := w.gain(x.from, x.to, v)
 	if m == Bytes {
-		return price{float64(harms), spreads, -gain, -lean, disturbance, float64(x.bytes())}
+		price.bytesLoss = -gain
+		return price
 	}
 
 	if w.excess(Bytes, x.from.load[Bytes]) == 0 && w.excess(Bytes, x.to.load[Bytes]) == 0 {
 		gain -= w.gainOf(Bytes, x.from, x.to, v) // A larger copy buys nothing.
 	}
-	// A move that helps both of its brokers saves another.
-	helped := oneIf(x.from.load[m] > w.hi[m]) + oneIf(x.from.load[m] > w.mean[m]) +
-		oneIf(x.to.load[m] < w.lo[m]) + oneIf(x.to.load[m] < w.mean[m])
+	price.countLoss = -gain
+	price.unhelped = oneIf(x.from.load[m] <= w.hi[m]) + oneIf(x.from.load[m] <= w.mean[m]) +
+		oneIf(x.to.load[m] >= w.lo[m]) + oneIf(x.to.load[m] >= w.mean[m])
+
 	// The totals end at their tolerance, so the topics that come last stay the least even.
-	turn := 2
+	price.turn = 2
 	if m == Replicas && x.sharesWrites() {
-		turn = oneIf(!x.p.still())
+		price.turn = oneIf(!x.p.still())
 	}
-	return price{float64(harms), spreads, float64(-helped), float64(turn), -lean, disturbance, -gain, float64(x.bytes())}
+	return price
+}
+
+// tradePrice is the price of an exchange for a topic or for traffic.
+type tradePrice struct {
+	bytesPerBenefit float64
+	topicSurplus    float64 // the negative lean of replicaSpread
+	written         float64 // by the destination, in lasting bytes per second
+	replicas        float64 // of the destination
+}
+
+func (a *tradePrice) compare(b *tradePrice) int {
+	return cmp.Or(
+		compareAmounts(a.bytesPerBenefit, b.bytesPerBenefit),
+		compareAmounts(a.topicSurplus, b.topicSurplus),
+		compareAmounts(a.written, b.written),
+		compareAmounts(a.replicas, b.replicas),
+	)
+}
+
+// tradePrice prices an exchange with a positive benefit.
+func (x *exchange) tradePrice(benefit float64) tradePrice {
+	harm, lean := x.replicaSpread()
+	bytes := x.bytes() + moveBytes
+	if harm > 0 {
+		bytes *= 2
+	}
+	return tradePrice{
+		bytesPerBenefit: float64(bytes) / benefit,
+		topicSurplus:    -lean,
+		written:         x.to.load[lastingWritten],
+		replicas:        x.to.load[Replicas],
+	}
 }
 
 // sharesWrites reports whether the move of one replica brings both brokers closer to their share of a hot topic.

@@ -18,8 +18,8 @@ const (
 type stop struct {
 	n     *node
 	prev  *stop
-	p     *part // whose leader changes between prev.n and n; nil if the chain begins or begins again here
-	price price // of that change
+	p     *part       // whose leader changes between prev.n and n; nil if the chain begins or begins again here
+	price leaderPrice // of that change
 	// bound is the topic with which the chain must continue, because it would be uneven otherwise.
 	bound *topic
 	// credit is the gain of the bound topic at the origin. It pays for a smaller harm where the topic's changes end.
@@ -31,6 +31,26 @@ type stopKey struct {
 	bound *topic
 }
 
+// goal is what a chain is for: the totals of leaders, one topic's leaders, or the traffic. doc.go draws a chain.
+type goal interface {
+	// ends reports whether a chain may end at a stop.
+	ends(s *search, at *stop) bool
+	// compareEnds orders the ends of equally long chains, the better first.
+	compareEnds(s *search, a, b *stop) int
+	// rests reports whether the chain may end at a stop, and begin again at any broker whose total permits it.
+	rests(s *search, at *stop) bool
+	// price permits and prices the change of p's leader between a stop and the next broker.
+	price(s *search, at *stop, p *part, next *node) (leaderPrice, bool)
+}
+
+// plainChanges is part of the goals that permit every change.
+type plainChanges struct{}
+
+func (plainChanges) price(s *search, at *stop, p *part, next *node) (leaderPrice, bool) {
+	from, to := s.direction(at, next)
+	return s.w.leaderPrice(p, from, to), true
+}
+
 // search finds a shortest chain of leader changes, breadth first. Each broker inside the chain gets one leader and gives
 // one, so only the totals at its ends change. It is an augmenting path in the flow from partitions through their topics'
 // bands to the brokers' totals.
@@ -40,13 +60,8 @@ type search struct {
 	away   bool   // leaders move away from the origin, and otherwise towards it
 	own    *topic // that the chain is for, or nil
 	pinned bool   // it changes pinned partitions, and otherwise the others
+	goal   goal
 
-	ends   func(*stop) bool
-	prefer func(a, b *stop) int // orders the ends
-	// passes, if set, permits and prices a change in place of leaderPrice.
-	passes func(at *stop, p *part, next *node) (price, bool)
-	// rests, if set, reports whether the chain may end at a stop, and begin again at any broker whose total permits it.
-	rests func(*stop) bool
 	// skip marks the brokers, by index, from which no end can be reached.
 	skip []bool
 	// effort, if set, is the number of partitions after which the search gives up.
@@ -72,11 +87,11 @@ func (s *search) explore(start *stop, f freedom) *stop {
 	s.bound = make(map[stopKey]*stop)
 	s.looked = 0
 	s.remember(start)
-	if start.p != nil && s.ends(start) {
+	if start.p != nil && s.goal.ends(s, start) {
 		return start
 	}
 
-	rested := s.rests == nil
+	rested := false
 	queue := []*stop{start}
 	for ; len(queue) > 0 && (s.effort == 0 || s.looked < s.effort); queue = queue[1:] {
 		at := queue[0]
@@ -86,7 +101,7 @@ func (s *search) explore(start *stop, f freedom) *stop {
 		}
 
 		queue = append(queue, found...)
-		if !rested && at.bound == nil && s.rests(at) {
+		if !rested && at.bound == nil && s.goal.rests(s, at) {
 			rested = true
 			queue = append(queue, s.beginAgain(at)...)
 		}
@@ -96,7 +111,7 @@ func (s *search) explore(start *stop, f freedom) *stop {
 
 func (s *search) bestEnd(found []*stop) (best *stop) {
 	for _, at := range found {
-		if s.ends(at) && (best == nil || s.prefer(at, best) < 0) {
+		if s.goal.ends(s, at) && (best == nil || s.goal.compareEnds(s, at, best) < 0) {
 			best = at
 		}
 	}
@@ -218,25 +233,25 @@ func (s *search) step(at *stop, p *part, n *node, f freedom) *stop {
 	case !ok:
 	case known == nil:
 		return s.remember(new(next))
-	case next.price.compare(&known.price) < 0:
+	case next.price.compare(known.price) < 0:
 		*known = next
 	}
 	return nil
 }
 
-func (s *search) priceOf(at *stop, p *part, n *node) (price, bool) {
-	from, to := at.n, n
-	if !s.away {
-		from, to = n, at.n
+func (s *search) priceOf(at *stop, p *part, next *node) (leaderPrice, bool) {
+	if from, to := s.direction(at, next); !s.w.mayLead(p, from, to) {
+		return leaderPrice{}, false
 	}
+	return s.goal.price(s, at, p, next)
+}
 
-	switch {
-	case !s.w.mayLead(p, from, to):
-		return price{}, false
-	case s.passes != nil:
-		return s.passes(at, p, n)
+// direction returns the old and the new leader of a change between a stop and the next broker.
+func (s *search) direction(at *stop, next *node) (from, to *node) {
+	if s.away {
+		return at.n, next
 	}
-	return s.w.leaderPrice(p, from, to), true
+	return next, at.n
 }
 
 // mayLead reports whether racks and disks let a broker take over as p's preferred leader.

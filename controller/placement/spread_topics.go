@@ -63,18 +63,13 @@ func (w *work) outliers(t *topic) (all []*node) {
 // other topics go the opposite way.
 func (w *work) spreadOnce(t *topic, n *node, dead deadEnds) bool {
 	count := t.on(n).leaders
-	s := search{w: w, origin: n, away: count > t.leaders.hi, own: t, pinned: t.parts[0].pinned()}
+	s := search{w: w, origin: n, away: count > t.leaders.hi, own: t, pinned: t.parts[0].pinned(), goal: topicGoal{}}
 	key := deadEndKey{origin: n, away: s.away, pinned: s.pinned}
 	if dead[key] == nil {
 		dead[key] = make([]bool, len(w.nodes))
 	}
 
 	s.skip = dead[key]
-	s.ends = func(at *stop) bool { return at.bound == nil && s.keepsTotals(at.n) }
-	s.prefer = func(a, b *stop) int { return cmp.Or(a.price.compare(&b.price), s.compareRoom(a, b)) }
-	if !s.pinned {
-		s.rests = func(at *stop) bool { return s.bears(at.n, s.change()) }
-	}
 
 	end := s.run(&stop{n: n, bound: t, credit: -t.leaderHarm(n, -s.change())}, direct, detours)
 	if end == nil {
@@ -92,6 +87,17 @@ func (w *work) spreadOnce(t *topic, n *node, dead deadEnds) bool {
 	}
 	return true
 }
+
+// topicGoal ends a chain where both its topic and the totals can bear it.
+type topicGoal struct{ plainChanges }
+
+func (topicGoal) ends(s *search, at *stop) bool { return at.bound == nil && s.keepsTotals(at.n) }
+
+func (topicGoal) compareEnds(s *search, a, b *stop) int {
+	return cmp.Or(a.price.compare(b.price), s.compareRoom(a, b))
+}
+
+func (topicGoal) rests(s *search, at *stop) bool { return !s.pinned && s.bears(at.n, s.change()) }
 
 func (t *topic) move(n *node) Move {
 	return Move{
@@ -138,7 +144,7 @@ func (w *work) copyForTopic(t *topic) (h Held, uneven bool) {
 		for t.on(n).leaders > t.leaders.hi && !w.limited {
 			var refused Refused
 			if w.busy(t) {
-				smallest := byPrice(t.within(n.led), func(p *part) price { return price{float64(p.Bytes)} })
+				smallest := byPrice(t.within(n.led), func(p *part) int64 { return p.Bytes }, cmp.Compare[int64])
 				if w.trade(n, firstStill(nil, smallest), gain, t.move(n), &refused) {
 					continue
 				}

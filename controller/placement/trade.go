@@ -28,6 +28,7 @@ type trader struct {
 	benefit func(*exchange, load) float64
 	refused *Refused
 	best    exchange
+	price   tradePrice // of best
 }
 
 // trade moves one of some replicas off a broker, alone or else for one in return. It reports whether it found a move.
@@ -86,16 +87,12 @@ func (t *trader) inReturn(from, to *node, p *part) {
 func (t *trader) weigh(x exchange) {
 	v := x.load()
 	benefit := t.benefit(&x, v)
+	var price tradePrice
 	if benefit > 0 {
-		harm, lean := x.replicaSpread()
-		bytes := x.bytes() + moveBytes
-		if harm > 0 {
-			bytes *= 2
-		}
-		x.price = price{float64(bytes) / benefit, -lean, x.to.load[lastingWritten], x.to.load[Replicas]}
+		price = x.tradePrice(benefit)
 	}
 
-	if t.best.p != nil && (benefit <= 0 || x.price.compare(&t.best.price) >= 0) {
+	if t.best.p != nil && (benefit <= 0 || price.compare(&t.price) >= 0) {
 		return
 	}
 	if !t.w.permits(&x, v, benefit > 0, Leaders, t.refused) {
@@ -105,7 +102,7 @@ func (t *trader) weigh(x exchange) {
 		t.refused.Worsens++
 		return
 	}
-	t.best = x
+	t.best, t.price = x, price
 }
 
 // keepsLeaders reports whether the rules for LeaderRacks and for filling disks will accept the exchange's leaders.

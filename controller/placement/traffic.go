@@ -179,8 +179,8 @@ func (r *relief) benefit(to *node, v load) float64 {
 func (r *relief) candidates() []*part {
 	if r.busiest == nil {
 		parts := slices.DeleteFunc(slices.Clone(r.n.on), func(p *part) bool { return !r.relieves(p.load(p.Replicas[0] == r.n.ID)) })
-		r.busiest = byPrice(parts, func(p *part) price { return price{-r.rate(p, r.lasting)} })
-		r.densest = byPrice(parts, func(p *part) price { return price{float64(p.Bytes+moveBytes) / r.rate(p, r.lasting)} })
+		r.busiest = byPrice(parts, func(p *part) float64 { return -r.rate(p, r.lasting) }, compareAmounts)
+		r.densest = byPrice(parts, func(p *part) float64 { return float64(p.Bytes+moveBytes) / r.rate(p, r.lasting) }, compareAmounts)
 	}
 	return firstStill(firstStill(nil, r.busiest), r.densest)
 }
@@ -208,14 +208,19 @@ func (r *relief) changeLeader() bool {
 			if to == nil || !r.w.mayLead(p, r.n, to) {
 				continue
 			}
-			start := &stop{n: to, prev: &stop{n: r.n}, p: p, price: price{-r.benefit(to, p.load(true)), to.load[r.lasting]}}
+			start := &stop{n: to, prev: &stop{n: r.n}, p: p}
 			if p.topic.leaderHarm(to, 1) > 0 {
 				start.bound = p.topic
 			}
 			starts = append(starts, start)
 		}
 	}
-	slices.SortStableFunc(starts, func(a, b *stop) int { return a.price.compare(&b.price) })
+	slices.SortStableFunc(starts, func(a, b *stop) int {
+		return cmp.Or(
+			compareAmounts(r.benefit(b.n, b.served()), r.benefit(a.n, a.served())),
+			compareAmounts(a.n.load[r.lasting], b.n.load[r.lasting]),
+		)
+	})
 
 	for _, ceiling := range slices.Compact([]float64{min(r.w.hi[r.lasting], r.ceiling()), r.ceiling()}) {
 		for _, start := range starts {
@@ -244,24 +249,39 @@ func (at *stop) served() load {
 
 // searchFrom returns a search for the further changes that the totals and the topics need once the broker gives up first.
 func (r *relief) searchFrom(first *part, ceiling float64) *search {
-	s := &search{w: r.w, origin: r.n, away: true, own: first.topic, pinned: first.pinned(), effort: searchEffort}
-	needsOwn := first.topic.leaderHarm(r.n, -1) > 0
-	keeps := func(at *stop) bool { return at.bound == nil && !needsOwn && r.accepts(at.n, at.served(), ceiling) }
+	g := &trafficGoal{r: r, first: first, limit: ceiling, needsOwn: first.topic.leaderHarm(r.n, -1) > 0}
+	return &search{w: r.w, origin: r.n, away: true, own: first.topic, pinned: first.pinned(), goal: g, effort: searchEffort}
+}
 
-	s.ends = func(at *stop) bool { return at.n == r.n || (keeps(at) && s.keepsTotals(at.n)) }
-	s.prefer = func(a, b *stop) int { return a.price.compare(&b.price) }
-	s.passes = func(at *stop, p *part, next *node) (price, bool) {
-		v := p.load(true)
-		ok := r.accepts(at.n, at.served().minus(v), ceiling)
-		if next == r.n {
-			ok = ok && r.relieves(first.load(true).minus(v)) && (p.topic == first.topic || !needsOwn)
-		}
-		return price{v[r.lasting], v[r.now], float64(p.Bytes)}, ok
+// trafficGoal ends a chain at a broker that can keep the traffic that it gets, or back at the relieved broker.
+type trafficGoal struct {
+	r        *relief
+	first    *part   // that the relieved broker gives up
+	limit    float64 // the ceiling of every other broker
+	needsOwn bool    // the relieved broker must get another leader of that topic
+}
+
+func (g *trafficGoal) keeps(at *stop) bool {
+	return at.bound == nil && !g.needsOwn && g.r.accepts(at.n, at.served(), g.limit)
+}
+
+func (g *trafficGoal) ends(s *search, at *stop) bool {
+	return at.n == g.r.n || (g.keeps(at) && s.keepsTotals(at.n))
+}
+
+func (g *trafficGoal) compareEnds(_ *search, a, b *stop) int { return a.price.compare(b.price) }
+
+func (g *trafficGoal) rests(s *search, at *stop) bool {
+	return !s.pinned && g.keeps(at) && s.bears(at.n, 1)
+}
+
+func (g *trafficGoal) price(_ *search, at *stop, p *part, next *node) (leaderPrice, bool) {
+	r, v := g.r, p.load(true)
+	ok := r.accepts(at.n, at.served().minus(v), g.limit)
+	if next == r.n {
+		ok = ok && r.relieves(g.first.load(true).minus(v)) && (p.topic == g.first.topic || !g.needsOwn)
 	}
-	if !s.pinned {
-		s.rests = func(at *stop) bool { return keeps(at) && s.bears(at.n, 1) }
-	}
-	return s
+	return leaderPrice{lastingRate: v[r.lasting], disturbance: v[r.now], bytes: p.Bytes}, ok
 }
 
 // acceptsChain checks the sums of a chain, which can pass a broker twice.
