@@ -35,6 +35,8 @@ const (
 	Level10 Level = 10
 	// Level11 adds the formats of release 0.10.
 	Level11 Level = 11
+	// Level12 adds the formats of release 0.11.
+	Level12 Level = 12
 )
 
 // summaries is the table of levels. A released level never changes.
@@ -55,6 +57,7 @@ var summaries = [...]string{
 	Level10: "internal topics with at least the replicas that their settings ask for; wider windows for snapshots; " +
 		"preferred racks for leaders; replication through the bucket",
 	Level11: "protected topics",
+	Level12: "a dynamic floor of free space for repairs",
 }
 
 // Newest returns the highest level that this release supports.

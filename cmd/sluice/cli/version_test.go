@@ -9,7 +9,7 @@ import (
 // TestVersion names the build, the on-disk format and the level of Kafka's API.
 func TestVersion(t *testing.T) {
 	f := offline(t)
-	if out := f.ok("", "version"); out != "sluice "+version()+", on-disk format 11, Kafka API level 4.4\n" {
+	if out := f.ok("", "version"); out != "sluice "+version()+", on-disk format 12, Kafka API level 4.4\n" {
 		t.Errorf("version: %q", out)
 	}
 	if flag, verb := f.ok("", "--version"), f.ok("", "version"); flag != verb {
@@ -19,7 +19,7 @@ func TestVersion(t *testing.T) {
 	if err := json.Unmarshal([]byte(f.ok("", "version", "-o", "json")), &v); err != nil {
 		t.Fatal(err)
 	}
-	if v["disk_format"] != 11.0 || v["kafka_api_level"] != "4.4" || !strings.HasPrefix(v["go"].(string), "go1.") {
+	if v["disk_format"] != 12.0 || v["kafka_api_level"] != "4.4" || !strings.HasPrefix(v["go"].(string), "go1.") {
 		t.Errorf("version -o json: %v", v)
 	}
 }
@@ -36,11 +36,11 @@ func TestSoftwareVersion(t *testing.T) {
 
 func TestNameVersion(t *testing.T) {
 	for in, want := range map[string]string{
-		"":                                   "v0.11.0-devel",
-		"(devel)":                            "v0.11.0-devel",
+		"":                                   "v0.12.0-devel",
+		"(devel)":                            "v0.12.0-devel",
 		"v0.3.1":                             "v0.3.1",
-		"v0.0.0-20261226101754-de1202ef1234": "v0.11.0-0.20261226101754-de1202ef1234",
-		"v0.2.1-0.20261226101754-de1202ef1234+dirty": "v0.11.0-0.20261226101754-de1202ef1234+dirty",
+		"v0.0.0-20261226101754-de1202ef1234": "v0.12.0-0.20261226101754-de1202ef1234",
+		"v0.2.1-0.20261226101754-de1202ef1234+dirty": "v0.12.0-0.20261226101754-de1202ef1234+dirty",
 	} {
 		if got := nameVersion(in); got != want {
 			t.Errorf("%q: got %q, want %q", in, got, want)
