@@ -27,6 +27,8 @@ type Request struct {
 	mute  time.Duration
 	one   [1]Chunk
 
+	resumed bool // see Resume
+
 	reserved memory.Reservation                 // see Reserve
 	charged  int64                              // see CountBytes
 	unsent   *memory.Hold                       // covers the response

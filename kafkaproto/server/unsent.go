@@ -61,9 +61,9 @@ func (c *Conn) watchUnsent(h *memory.Hold) {
 var errNoSlot = errors.New("too many requests that list state are in progress; try again")
 
 // TakeTurn waits for one of the slots of memory.NewSlots, for at most Options.StallTimeout. A handler calls it at most
-// once, from Serve. The slot is returned with the reply, or by LeaveSlot.
+// once, from Serve or after Resume. The slot is returned with the reply, or by LeaveSlot.
 func (r *Request) TakeTurn(slots *memory.Share) error {
-	turn, err := r.Conn.reserve(slots, 1)
+	turn, err := r.reserve(slots, 1)
 	if err != nil {
 		return errNoSlot
 	}

@@ -212,7 +212,7 @@ func (op *produceOp) settle(rp *kmsg.ProduceResponseTopicPartition, t *Topic, w 
 	} else if wait {
 		op.pending.Add(1)
 		op.timeline.noteWait(!w.p.SoleVoter())
-		w.p.WhenAppended(w.res.ObservedBy(op), func(err error) { op.committed(rp, t, err) })
+		w.p.WhenAppended(w.res.ObservedBy(op), func(err error) { op.committed(rp, err) })
 	}
 }
 
@@ -258,7 +258,6 @@ func (op *produceOp) refuse(
 	if op.answered {
 		return
 	}
-	op.nameLeader(rp, t, err)
 	rp.ErrorCode, rp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 	for _, e := range perRecord {
 		re := kmsg.NewProduceResponseTopicPartitionErrorRecord()
@@ -269,32 +268,6 @@ func (op *produceOp) refuse(
 		op.b.appendFailed(t, rp.Partition, err)
 		op.b.writeFailed(t, rp.Partition, err)
 	}
-}
-
-// nameLeader tells a client that came to the wrong broker where to go (KIP-951).
-func (op *produceOp) nameLeader(rp *kmsg.ProduceResponseTopicPartition, t *Topic, err error) {
-	if op.r.Version < 10 {
-		return
-	}
-	if lead := op.b.currentLeader(op.r.referralClient(), t, rp.Partition, err); lead != nil {
-		rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = int32(lead.node), int32(lead.epoch)
-	}
-}
-
-// leaders gives the addresses of the leaders that the answer names.
-func (op *produceOp) leaders() []kmsg.ProduceResponseBroker {
-	var named []int32
-	for i := range op.resp.Topics {
-		for j := range op.resp.Topics[i].Partitions {
-			if n := op.resp.Topics[i].Partitions[j].CurrentLeader.LeaderID; n >= 0 {
-				named = append(named, n)
-			}
-		}
-	}
-	if named == nil {
-		return nil
-	}
-	return op.b.nodeEndpoints(op.r.Conn, named)
 }
 
 // appendFailed logs a failed append, one a second: with a full disk every request fails.
@@ -313,13 +286,12 @@ func (b *Broker) appendFailed(t *Topic, partition int32, err error) {
 }
 
 // committed is called once for each appended partition whose commit the request waits for.
-func (op *produceOp) committed(rp *kmsg.ProduceResponseTopicPartition, t *Topic, err error) {
+func (op *produceOp) committed(rp *kmsg.ProduceResponseTopicPartition, err error) {
 	op.mu.Lock()
 	if !op.answered {
 		rp.ErrorCode, rp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 		if err != nil {
 			rp.BaseOffset = -1
-			op.nameLeader(rp, t, err)
 		}
 	}
 	op.mu.Unlock()
@@ -345,11 +317,14 @@ func (op *produceOp) finishAppend(timeoutMs int32) {
 	}
 	op.noteAppended()
 	op.timeline.unsynced.Add(-1)
-	if op.pending.Load() > 1 {
+	waits := op.pending.Load() > 1
+	if waits || !op.r.place.wasFirst {
 		// The answer is built after the frame is gone: the names must not alias it (A4).
 		for i := range op.resp.Topics {
 			op.resp.Topics[i].Topic = string([]byte(op.resp.Topics[i].Topic))
 		}
+	}
+	if waits {
 		op.mu.Lock()
 		op.timer = op.b.Clock.AfterFunc(max(millis(timeoutMs), leastProduceWait), op.answer)
 		op.mu.Unlock()
@@ -385,6 +360,5 @@ func (op *produceOp) answer() {
 		return
 	}
 	op.countWaits()
-	op.resp.Brokers = op.leaders()
-	op.r.Respond(op.resp)
+	op.sendResponse()
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,14 +53,14 @@ func (b *Broker) fetch(r *Request) {
 	if op.overQuota = r.overFetchQuota(); op.overQuota {
 		op.maxBytes = 0
 	}
-	if op.overQuota || req.MaxWaitMillis <= 0 || len(fc.parts) == 0 {
+	if op.overQuota || op.waitLeft() <= 0 || len(fc.parts) == 0 {
 		op.evaluate(true)
 		return
 	}
 	if op.evaluate(false) {
 		return
 	}
-	op.park(req.MaxWaitMillis)
+	op.park()
 }
 
 // maxFetchBytes bounds fetch.max.bytes, so that an answer stays below what a frame can hold.
@@ -129,11 +130,12 @@ type fetchOp struct {
 	checked  uint64      // the session's marks before the last check of all partitions
 	watch    *fetchWatch // set once it is parked; no longer its own when it is done
 	timer    clock.Timer
+	deadline time.Duration // of the timer, by Clock.Steady
 }
 
 // park registers with every partition, then looks once more so that no move is missed (E4). The
 // wait ends when there is enough, at its deadline, or with the connection.
-func (op *fetchOp) park(maxWaitMs int32) {
+func (op *fetchOp) park() {
 	op.mu.Lock()
 	if !op.fc.full {
 		op.watch = op.fc.session.watch.take()
@@ -147,13 +149,19 @@ func (op *fetchOp) park(maxWaitMs int32) {
 		op.evaluate(true)
 		return
 	}
+	if op.r.place.postponed && op.r.isOrphaned() { // Broker.Closed may have looked before it parked.
+		op.abandon()
+		return
+	}
 	op.mu.Lock()
 	if op.done { // by Drain
 		op.mu.Unlock()
 		return
 	}
 	op.watch.attach(op)
-	op.timer = op.b.Clock.AfterFunc(millis(maxWaitMs), func() { op.evaluate(true) })
+	wait := max(op.waitLeft(), 0)
+	op.deadline = op.b.Clock.Steady() + wait
+	op.timer = op.b.Clock.AfterFunc(wait, func() { op.evaluate(true) })
 	op.mu.Unlock()
 	op.evaluate(false)
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -98,7 +99,7 @@ func (b *Broker) listAll(r *Request, req *kmsg.ListOffsetsRequest, budget *view.
 		b.listLater(r, req, resp, ends, loading)
 		return
 	}
-	confirmEnds(ends, resp, func() { r.Respond(resp) })
+	r.respondWithEnds(ends, resp)
 }
 
 // listedLater is a partition whose records are being loaded, and its place in the response.
@@ -126,7 +127,7 @@ func (b *Broker) listLater(r *Request, req *kmsg.ListOffsetsRequest, resp *kmsg.
 				ends = append(ends, end)
 			}
 		}
-		confirmEnds(ends, resp, func() { r.Respond(resp) })
+		r.respondWithEnds(ends, resp)
 	})
 }
 
@@ -138,10 +139,11 @@ type listedEnd struct {
 	topic, partition int
 }
 
-// confirmEnds calls then once each partition was found to be led here still, or its answer is an error.
-func confirmEnds(ends []listedEnd, resp *kmsg.ListOffsetsResponse, then func()) {
+// respondWithEnds responds once each partition was found to be led here still, or its answer is an error.
+func (r *Request) respondWithEnds(ends []listedEnd, resp *kmsg.ListOffsetsResponse) {
+	ends = slices.DeleteFunc(ends, r.confirmed.covers)
 	if len(ends) == 0 {
-		then()
+		r.Respond(resp)
 		return
 	}
 	var left atomic.Int32
@@ -155,7 +157,7 @@ func confirmEnds(ends []listedEnd, resp *kmsg.ListOffsetsResponse, then func()) 
 				rp.ErrorCode = kafkaproto.Code(err)
 			}
 			if left.Add(-1) == 0 {
-				then()
+				r.Respond(resp)
 			}
 		})
 	}

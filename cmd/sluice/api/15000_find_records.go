@@ -2,11 +2,8 @@ package api
 
 import (
 	"context"
-	"errors"
 	"io"
 	"math"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
@@ -14,73 +11,33 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
-// Responses leave in request order. A lookup that took much memory before an earlier one of its connection could
-// therefore block it forever, so it has these limits until the earlier ones have responded.
-const (
-	earlySearchBytes = 4 << 20
-	earlyAnswerBytes = 128 << 10
-	// maxEarlyFinds bounds such lookups per broker, because those that exceed the limits are repeated.
-	maxEarlyFinds = 16
-)
+// smallAnswerBytes is the size up to which a response is encoded at once.
+const smallAnswerBytes = 128 << 10
 
 // findRecords answers key 15000, version 0, which is ours: records by their key, by a header, by id or offset
 // (docs/develop/lookup.md). Any broker takes it. It works off the connection's reader. ACL: Read Topic.
 func (b *Broker) findRecords(r *Request) {
-	info, done := r.Info(), make(chan struct{})
-	previous := info.lastLookup
-	info.lastLookup = done
 	b.spawn(func() {
-		defer close(done)
 		hold := memory.Lookups.NewHold()
 		hold.SetOwner(r.memoryOwner())
 		ctx := memory.WithHold(connContext{context.Background(), r.Conn}, hold)
-		if previous != nil && b.Scheduler == nil {
-			responded := b.lookUpEarly(ctx, r, previous)
-			if <-previous; responded {
-				return
-			}
-		}
-		resp, _ := b.lookUp(ctx, r) // The response carries the error.
-		r.respondWithRecords(resp, hold)
+		r.respondWithRecords(b.lookUp(ctx, r), hold)
 	})
 }
 
-// lookUpEarly tries a lookup while an earlier one of its connection is running, and reports whether it has responded.
-func (b *Broker) lookUpEarly(ctx context.Context, r *Request, previous <-chan struct{}) bool {
-	select {
-	case <-previous:
-		return false
-	default:
-	}
-	defer b.earlyFinds.Add(-1)
-	if b.earlyFinds.Add(1) > maxEarlyFinds {
-		return false
-	}
-	hold := memory.HoldFrom(ctx)
-	hold.SetCeiling(earlySearchBytes)
-	resp, err := b.lookUp(ctx, r)
-	if errors.Is(err, kerr.BrokerNotAvailable) || resp.Answer.Bytes() > earlyAnswerBytes {
-		hold.Set(0)
-		hold.SetCeiling(0)
-		return false
-	}
-	r.respondWithRecords(resp, hold)
-	return true
-}
-
-func (b *Broker) lookUp(ctx context.Context, r *Request) (*records.Response, error) {
+func (b *Broker) lookUp(ctx context.Context, r *Request) *records.Response {
 	req, started := r.Body.(*records.Request), b.Clock.Steady()
 	answer, err := b.findAs(ctx, r.actor, req.Query, millis(req.TimeoutMillis))
 	if r.metering != nil {
 		r.chargeTime(started)
 	}
 	err = b.ExplainLookup(r.actor(), err)
-	return &records.Response{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err), Answer: answer}, err
+	return &records.Response{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err), Answer: answer}
 }
 
 // respondWithRecords encodes a large response while it is written. The hold covers the records until then.
 func (r *Request) respondWithRecords(resp *records.Response, hold *memory.Hold) {
-	if resp.Answer.Bytes() <= earlyAnswerBytes {
+	if resp.Answer.Bytes() <= smallAnswerBytes {
 		hold.Release()
 		r.Respond(resp)
 		return

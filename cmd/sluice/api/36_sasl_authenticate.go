@@ -27,7 +27,7 @@ func (b *Broker) saslAuthenticate(r *Request) {
 	challenge, err := b.stepLogin(r, r.Body.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes)
 	resp.SASLAuthBytes, resp.ErrorMessage = challenge, new("")
 	if errors.Is(err, memory.ErrFull) { // Clients retry after a disconnect, but not after a failed login.
-		r.NoReply()
+		r.Nothing()
 		return
 	} else if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(l.clientMessage(err))

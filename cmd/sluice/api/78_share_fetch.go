@@ -16,31 +16,35 @@ import (
 func (b *Broker) shareFetch(r *Request) {
 	req := r.Body.(*kmsg.ShareFetchRequest)
 	b.Shares.FetchFor(r.Conn.Context(), r.limitedUser(), r.Conn.ID(), req, r.shareCheck(req.GroupID), func(result *share.FetchResult) {
-		resp, leaders := result.Response, shareLeaders{b: b, client: r.referralClient()}
-		for _, t := range resp.Topics {
-			for i := range t.Partitions {
-				p := &t.Partitions[i]
-				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leaders.hint(t.TopicID, p.Partition, p.ErrorCode, p.AcknowledgeErrorCode)
-				if p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
-					b.shareFetchFailed(*req.GroupID, t.TopicID, p)
-				}
-			}
-		}
-		for _, n := range leaders.endpoints(r) {
-			resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint(n))
-		}
-		fetched := 0
-		for id, n := range result.RecordBytes() {
-			fetched += n
-			b.Stats.All.BytesOut.Add(int64(n))
-			if t, err := b.topic("", id, true); err == nil {
-				t.Stats.BytesOut.Add(int64(n))
-			}
-		}
-		r.noteRejection(resp)
-		resp.ThrottleMillis = r.throttle(fetched)
-		r.send(result.Payload(r.appendResponseHeader(make([]byte, 0, 256))))
+		r.respondInTurn(responseFunc(func() { b.respondToShareFetch(r, req, result) }))
 	})
+}
+
+func (b *Broker) respondToShareFetch(r *Request, req *kmsg.ShareFetchRequest, result *share.FetchResult) {
+	resp, leaders := result.Response, shareLeaders{b: b, client: r.referralClient()}
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leaders.hint(t.TopicID, p.Partition, p.ErrorCode, p.AcknowledgeErrorCode)
+			if p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
+				b.shareFetchFailed(*req.GroupID, t.TopicID, p)
+			}
+		}
+	}
+	for _, n := range leaders.endpoints(r) {
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint(n))
+	}
+	fetched := 0
+	for id, n := range result.RecordBytes() {
+		fetched += n
+		b.Stats.All.BytesOut.Add(int64(n))
+		if t, err := b.topic("", id, true); err == nil {
+			t.Stats.BytesOut.Add(int64(n))
+		}
+	}
+	r.noteRejection(resp)
+	resp.ThrottleMillis = r.throttle(fetched)
+	r.send(result.Payload(r.appendResponseHeader(make([]byte, 0, 256))))
 }
 
 // shareLeaders collects the leaders to which a response redirects the client (KIP-951).

@@ -134,7 +134,7 @@ func (b *Broker) authorize(r *Request) bool {
 // rejectBlocked closes the connection of a blocked client, because not every API has an error for it. The next login has one.
 // A client with a certificate has no login, and can ask with ext.WhyBlocked.
 func (b *Broker) rejectBlocked(r *Request) bool {
-	if r.Info().login.state != loggedIn {
+	if r.loggingIn {
 		return false
 	}
 	err := b.Authorizer.Admit(r.actor())
@@ -158,7 +158,7 @@ func (b *Broker) rejectBlocked(r *Request) bool {
 // an authorization error would stop them.
 func (b *Broker) rejectStale(r *Request) bool {
 	err := b.Lease.Check(r.actor().Principal)
-	if err == nil || r.Info().login.state != loggedIn || r.Key == int16(kmsg.SASLHandshake) {
+	if err == nil || r.loggingIn || r.Key == int16(kmsg.SASLHandshake) {
 		return false
 	}
 	b.Audit.Denied(r.actor(), "", "", err.Error())

@@ -127,7 +127,6 @@ type Broker struct {
 	verifying    atomic.Bool   // see recheck
 	finds        *memory.Share // searches for records that run
 	listings     listings
-	earlyFinds   atomic.Int32 // see lookUpEarly
 
 	failedMs, failedSkipped atomic.Int64 // of appendFailed
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // catchUpWait bounds the wait for received metadata to be applied. A follower learns of a commit about one round trip after
@@ -18,10 +20,11 @@ type catchUp struct {
 	overdue atomic.Int64
 }
 
-// await blocks the connection's reader, before the request is authorized.
+// await blocks before the request is authorized. Produce, Fetch and heartbeats do not wait, so that no change delays them.
 func (c *catchUp) await(r *Request) {
 	b := r.broker
-	if b.Peers == nil || b.Scheduler != nil || r.footprint.ordering != readsMetadata { // A simulation's reads must not block.
+	needsMetadata := r.place.ordering == readsMetadata || r.Key == int16(kmsg.SASLHandshake)
+	if b.Peers == nil || b.Scheduler != nil || !needsMetadata { // A simulation's reads must not block.
 		return
 	}
 	received, applied := b.Controller.ReceivedVersion(), b.Controller.Image().Version()

@@ -128,9 +128,14 @@ func (b *Broker) Serve(sr *server.Request) {
 	}
 	r.Info().activity.record(r)
 	r.notePipelineWait()
-	if !r.Info().order.admit(r) {
-		return
+	r.loggingIn = r.Info().login.state != loggedIn
+	if r.Info().order.admit(r) {
+		b.start(r)
 	}
+}
+
+// start handles a request whose turn has come. It runs on the connection's reader, unless the request was postponed.
+func (b *Broker) start(r *Request) {
 	b.catchUp.await(r)
 	if b.hasQuotas() {
 		b.handleMetered(r)

@@ -117,7 +117,7 @@ func (b *Broker) StreamFound(ctx context.Context, body []byte) (io.ReadCloser, e
 	})
 	resp := &records.Response{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err), Answer: answer}
 	s := &peerResponse{hold: hold}
-	if answer.Bytes() <= earlyAnswerBytes {
+	if answer.Bytes() <= smallAnswerBytes {
 		s.body = io.NopCloser(bytes.NewReader(resp.AppendTo(nil)))
 	} else {
 		_, s.body = resp.Stream()

@@ -3,7 +3,6 @@ package api
 import (
 	"io"
 	"runtime"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -141,43 +140,4 @@ func TestOnlyALastingFullPipelineIsReported(t *testing.T) {
 			t.Errorf("a wait of %v every %v is reported %d times, want %d", c.wait, c.every, reports, c.want)
 		}
 	}
-}
-
-// Produce requests hold back a read and wait for one, while other goroutines respond.
-func TestProduceRequestsKeepTheirPlaceInTheOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var o requestOrder
-		var writes atomic.Int32
-		write := footprint{ordering: writesPartitions, counted: true}
-		read := footprint{ordering: readsPartitions, counted: true, key: 2}
-		mustBegin := func(f footprint) {
-			for turn := o.begin(f); turn != nil; turn = o.begin(f) {
-				<-turn.done
-			}
-		}
-
-		for range 1000 {
-			for range 3 {
-				mustBegin(write)
-				writes.Add(1)
-				go func() {
-					writes.Add(-1)
-					o.end(write)
-				}()
-			}
-			mustBegin(read)
-			if n := writes.Load(); n != 0 {
-				t.Fatalf("a read has overtaken %d writes", n)
-			}
-			if o.begin(write) == nil {
-				t.Fatal("a write has overtaken a read")
-			}
-			go o.end(read)
-		}
-
-		synctest.Wait()
-		if len(o.unanswered) > 0 || o.turn != nil {
-			t.Errorf("after all responses, the order holds %v and the turn %v", o.unanswered, o.turn)
-		}
-	})
 }

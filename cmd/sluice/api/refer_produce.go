@@ -55,7 +55,7 @@ func (op *produceOp) awaitStepDown(rp *kmsg.ProduceResponseTopicPartition, t *To
 	var look func()
 	look = func() {
 		if _, notLeader := t.led(rp.Partition); notLeader != nil {
-			op.committed(rp, t, notLeader)
+			op.committed(rp, notLeader)
 		} else if !b.cutOffFrom(id) || !retries.schedule(op.r, look) {
 			op.done()
 		}

@@ -33,12 +33,15 @@ type Request struct {
 	owner       *audit.Actor   // set, without a connection, for a change that a mirror makes
 	flexible    bool
 	tagged      bool  // the body has tagged fields, which point into the frame
+	loggingIn   bool  // when it arrived; the reader may begin another login before a postponed request starts
 	countsBytes bool  // see countBytes
 	cost        int32 // the estimated memory of the decoded body and its response
 	size        int
 	recorded    atomic.Pointer[sync.Map] // the resources whose rejection is already in the list of decisions
 
-	footprint footprint // set once the connection's order has admitted the request
+	place     place
+	confirmed *confirmations // of a postponed ListOffsets
+	blocked   time.Duration  // how long the handler has waited in block, which is not request time
 }
 
 // ClientInfo is what the broker keeps of a connection; it is the server.Conn's user value.
@@ -52,7 +55,6 @@ type ClientInfo struct {
 	postponed postponedBatches
 	sent      sentRanges
 	order     requestOrder
-	blocked   time.Duration // how long the reader has waited in Request.block, which is not request time
 
 	// The reader alone uses these.
 	writer        engine.Writer
@@ -60,8 +62,6 @@ type ClientInfo struct {
 
 	pipelineWaits  pipelineWaits
 	awaitingLeader atomic.Int32 // its batches that wait for an election
-
-	lastLookup chan struct{} // closed when all earlier lookups have responded; the reader alone uses it
 
 	coordinated atomic.Int64 // when it last took this broker for a coordinator, in ms since 1970; 0: never
 
@@ -150,7 +150,7 @@ func (r *Request) Respond(resp kmsg.Response) {
 }
 
 func (r *Request) send(p server.Payload, size int) {
-	r.finish(size)
+	defer r.letLaterOnesGoOn(r.finish(size))
 	if size > server.FreeResponse {
 		r.ChargeTo(r.memoryOwner())
 	}
@@ -160,22 +160,35 @@ func (r *Request) send(p server.Payload, size int) {
 // Nothing ends a request that has no answer (acks=0).
 func (r *Request) Nothing() {
 	r.throttle(0)
-	r.finish(0)
+	defer r.letLaterOnesGoOn(r.finish(0))
 	r.Request.NoReply()
 }
 
 // Close ends a request by closing its connection once earlier answers are out: Kafka's answer to
 // what cannot be answered.
 func (r *Request) Close(reason string) {
-	r.finish(0)
+	defer r.letLaterOnesGoOn(r.finish(0))
 	r.Request.Fail(reason)
 }
 
-// finish counts a request that ends with a response of some size, and lets the connection's later requests go on.
-func (r *Request) finish(size int) {
+// finish counts a request that ends with a response of some size, and takes it out of its connection's order. It precedes
+// the reply, so that the client's next request does not find this one. It reports whether a later request is due.
+func (r *Request) finish(size int) (due bool) {
 	r.broker.Stats.answered(r, size)
-	if r.footprint.counted {
-		r.Info().order.end(r.footprint)
+	return r.place.listed && r.Info().order.end(r)
+}
+
+// letLaterOnesGoOn takes the result of finish, after the reply.
+func (r *Request) letLaterOnesGoOn(due bool) {
+	if !due {
+		return
+	}
+
+	b, o := r.broker, &r.Info().order
+	if r.isProduce() {
+		o.advance(b, true)
+	} else {
+		b.spawn(func() { o.advance(b, false) })
 	}
 }
 

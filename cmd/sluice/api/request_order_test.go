@@ -12,7 +12,13 @@ import (
 )
 
 // pipeline writes requests in one piece, and returns their responses.
-func (c *client) pipeline(requests ...kmsg.Request) (responses []kmsg.Response) {
+func (c *client) pipeline(requests ...kmsg.Request) []kmsg.Response {
+	c.t.Helper()
+	c.sendAll(requests...)
+	return c.receiveAll(requests...)
+}
+
+func (c *client) sendAll(requests ...kmsg.Request) {
 	c.t.Helper()
 	var raw []byte
 	for _, req := range requests {
@@ -21,6 +27,10 @@ func (c *client) pipeline(requests ...kmsg.Request) (responses []kmsg.Response) 
 		raw = append(raw, kmsg.NewRequestFormatter().AppendRequest(nil, req, c.next)...)
 	}
 	c.write(raw)
+}
+
+func (c *client) receiveAll(requests ...kmsg.Request) (responses []kmsg.Response) {
+	c.t.Helper()
 	for _, req := range requests {
 		responses = append(responses, c.receive(req))
 	}
@@ -78,8 +88,8 @@ func TestNothingOvertakesAChangeOfObjectStorage(t *testing.T) {
 		remotestorage.Claim:          exclusive,
 		remotestorage.Prune:          exclusive,
 		remotestorage.PruneTopic:     exclusive,
-		remotestorage.PlanPruneTopic: pipelined,
-		remotestorage.VerifyPrefix:   pipelined,
+		remotestorage.PlanPruneTopic: readsSlowly,
+		remotestorage.VerifyPrefix:   readsSlowly,
 	} {
 		if got := lookup(Supported, remotestorage.Key).footprintOf(&remotestorage.Request{Action: action}).ordering; got != want {
 			t.Errorf("%s has ordering %d, want %d", action, got, want)
@@ -113,7 +123,7 @@ func TestRequestsThatWaitForOtherClientsHoldNothingBack(t *testing.T) {
 		})
 		c.send(&kmsg.HeartbeatRequest{Group: "g"})
 		c.send(&kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 1000})
-		c.send(&kmsg.DeleteGroupsRequest{Groups: []string{"other"}})
+		c.send(&kmsg.MetadataRequest{})
 		c.send(produceInVersion(topic, 12))
 		synctest.Wait()
 

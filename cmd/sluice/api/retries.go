@@ -140,7 +140,7 @@ func (r *Request) awaitOutcome(o *outcome, until time.Time, late error) error {
 func (r *Request) block(done <-chan struct{}) bool {
 	if r.metering != nil {
 		began := r.broker.Clock.Steady()
-		defer func() { r.Info().blocked += r.broker.Clock.Steady() - began }()
+		defer func() { r.blocked += r.broker.Clock.Steady() - began }()
 	}
 	if r.broker.Scheduler == nil {
 		return r.Await(done)

@@ -72,6 +72,9 @@ func (s *Stats) answered(r *Request, size int) {
 	}
 	a := s.API(r.Key)
 	took := r.broker.Clock.Now().Sub(r.Received)
+	if p := &r.place; p.waitingSince != 0 && !p.postponed { // A held response has waited for other requests, not for its own.
+		took = max(took-(r.broker.Clock.Steady()-p.waitingSince), 0)
+	}
 	a.Requests.Add(1)
 	a.BytesIn.Add(int64(r.size))
 	a.BytesOut.Add(int64(size))

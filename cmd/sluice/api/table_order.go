@@ -9,9 +9,21 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
+// footprintOf returns the footprint of a decoded request.
+func footprintOf(r *Request) footprint {
+	f := r.row.footprintOf(r.Body)
+	if f.ordering.usesGroups() && !r.broker.Groups.IsReady() {
+		f.ordering = exclusive // It may have to create the offsets topic before it reaches the coordinator.
+	}
+	if req, ok := r.Body.(*kmsg.ListOffsetsRequest); ok && r.broker.namesView(req) {
+		f = footprint{ordering: readsSlowly, key: f.key} // It may have to scan, and shows the offsets of another topic.
+	}
+	return f
+}
+
 // footprintOf returns the footprint of a request of this API.
 func (r *Row) footprintOf(body kmsg.Request) footprint {
-	f := footprint{ordering: r.order, counted: !r.passable}
+	f := footprint{ordering: r.order}
 	if r.footprint != nil {
 		f = r.footprint(body)
 	}
@@ -22,21 +34,35 @@ func (r *Row) footprintOf(body kmsg.Request) footprint {
 
 func produceFootprint(body kmsg.Request) footprint {
 	if body.(*kmsg.ProduceRequest).TransactionID != nil {
-		return footprint{ordering: writesInTransaction, counted: true}
+		return footprint{ordering: writesInTransaction}
 	}
-	return footprint{ordering: writesPartitions, counted: true}
+	return footprint{ordering: writesPartitions}
 }
 
-// listOffsetsFootprint lets later requests pass a search, which may wait for object storage.
+// listOffsetsFootprint sets a search apart, because it may wait for object storage.
 func listOffsetsFootprint(body kmsg.Request) footprint {
-	for _, t := range body.(*kmsg.ListOffsetsRequest).Topics {
+	topics := body.(*kmsg.ListOffsetsRequest).Topics
+	f := footprint{ordering: readsEnds}
+	if len(topics) == 1 {
+		f.subject = topics[0].Topic
+	}
+
+	for _, t := range topics {
 		for _, p := range t.Partitions {
 			if p.Timestamp != listLatest && p.Timestamp != listEarliest {
-				return footprint{ordering: readsPartitions}
+				f.ordering = readsSlowly
 			}
 		}
 	}
-	return footprint{ordering: readsPartitions, counted: true}
+	return f
+}
+
+func shareOffsetsFootprint(body kmsg.Request) footprint {
+	f := footprint{ordering: readsPartitions}
+	if req := body.(*kmsg.DescribeShareGroupOffsetsRequest); len(req.Groups) == 1 && req.UnknownTags.Len() == 0 {
+		f.subject = req.Groups[0].GroupID
+	}
+	return f
 }
 
 func initProducerIDFootprint(body kmsg.Request) footprint {
@@ -46,7 +72,7 @@ func initProducerIDFootprint(body kmsg.Request) footprint {
 	if id := body.(*kmsg.InitProducerIDRequest).TransactionalID; id != nil {
 		return transactionFootprint(*id)
 	}
-	return footprint{ordering: pipelined, counted: true}
+	return footprint{ordering: ofConnection}
 }
 
 func addPartitionsFootprint(body kmsg.Request) footprint {
@@ -62,7 +88,7 @@ func endTxnFootprint(body kmsg.Request) footprint {
 }
 
 func transactionFootprint(id string) footprint {
-	return footprint{ordering: ofTransaction, counted: true, transaction: id}
+	return footprint{ordering: ofTransaction, subject: id}
 }
 
 func mirrorsFootprint(body kmsg.Request) footprint {
@@ -82,7 +108,7 @@ func remoteStorageFootprint(body kmsg.Request) footprint {
 
 func exclusiveIf(changes bool) footprint {
 	if changes {
-		return footprint{ordering: exclusive, counted: true}
+		return footprint{ordering: exclusive}
 	}
-	return footprint{ordering: pipelined, counted: true}
+	return footprint{ordering: readsSlowly}
 }

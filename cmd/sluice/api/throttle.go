@@ -41,7 +41,7 @@ func (b *Broker) hasQuotas() bool { return b.Quotas != nil && b.Controller.Image
 // handleMetered is handle in a cluster that has quotas. Logins are exempt, because their principal is not known yet.
 func (b *Broker) handleMetered(r *Request) {
 	account, limited := b.Quotas.Account(clientOf(r.Principal(), r.ClientID))
-	if !limited || r.Info().login.state != loggedIn || r.Key == int16(kmsg.SASLHandshake) {
+	if !limited || r.loggingIn || r.Key == int16(kmsg.SASLHandshake) {
 		b.handle(r)
 		return
 	}
@@ -69,11 +69,10 @@ func (b *Broker) handleMetered(r *Request) {
 		}
 	}
 	started := b.Clock.Steady()
-	r.Info().blocked = 0
 	m.onReader.Store(true)
 	b.handle(r)
 	m.onReader.Store(false)
-	r.chargeTime(started + r.Info().blocked)
+	r.chargeTime(started + r.blocked)
 }
 
 // chargeTime charges a metered request for the time since started, unless the reader is measuring that time too.
