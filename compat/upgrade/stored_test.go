@@ -46,6 +46,7 @@ var kinds = []kind{
 	{"a compressed write-ahead log", firstWithCompressedWAL, false, createCompressible, checkCompressible, resumeCompressible},
 	{"a catalog and the scrub's position", firstWithCaches, false, writeCataloged, checkCataloged, resumeCataloged},
 	{"racks for leaders and replication through the bucket", firstWithZones, true, writeZoned, checkZoned, resumeZoned},
+	{"a protected topic", firstWithProtection, false, writeProtected, checkProtected, resumeProtected},
 	{"the last records", 1, false, createLast, checkLast, resumeLast},
 }
 
