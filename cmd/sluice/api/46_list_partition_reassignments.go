@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -30,7 +31,12 @@ func (b *Broker) listPartitionReassignments(r *Request) {
 		}
 	}
 	if source, ok := b.Health.(copySource); ok && ext.Copies.Has(&req.UnknownTags) {
-		ext.Copies.Put(&resp.UnknownTags, source.Copies())
+		// As in Kafka, Describe on the cluster reveals the topics of reassignments. It does not reveal those of rebuilds.
+		report := source.Copies()
+		report.Copies = slices.DeleteFunc(slices.Clone(report.Copies), func(c ext.Copy) bool {
+			return c.Rebuild && !r.permits(acl.Describe, acl.Topic(c.Topic))
+		})
+		ext.Copies.Put(&resp.UnknownTags, report)
 	}
 	r.Respond(resp)
 }

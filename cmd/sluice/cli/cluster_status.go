@@ -64,6 +64,9 @@ func (e *env) clusterPageText(w io.Writer, wide bool, pages []cluster.StatusRepo
 	l.table(e, w, wide, p.Brokers)
 	e.writeControllers(w, p.Controllers)
 	writeTo(w, "\n%s\n", p.Partitions)
+	for _, rebuild := range p.Rebuilds {
+		writeTo(w, "in progress: %s\n", rebuild.String())
+	}
 	writeMoves(w, p.Reassignments, manyMoves)
 	writeNotes(w, p.Notes)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -65,6 +66,14 @@ func (e *env) warnOfListedGroups(c *client, list string, exempt ...string) {
 // warnOfUnknownRacks warns of the racks in a value of sluice.leader.racks that no broker has.
 func (e *env) warnOfUnknownRacks(c *client, list string) {
 	if warning := settings.UnknownRacks(e.ctx, c.service(), list); warning != "" {
+		e.warn("%s", warning)
+	}
+}
+
+// warnOfKafkaThrottle warns of the brokers on which Kafka's throttle overrides a new sluice.balancer.bytes.per.second.
+func (e *env) warnOfKafkaThrottle(c *client, r settings.Resource) {
+	_, _, broker := r.Parts()
+	if warning := cluster.OverriddenCopyRate(e.ctx, c.service(), broker); warning != "" {
 		e.warn("%s", warning)
 	}
 }

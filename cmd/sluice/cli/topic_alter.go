@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
@@ -158,6 +159,8 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 			e.warnOfListedGroups(c, *change.Value)
 		case change.Name == config.LeaderRacksKey && change.Op != kadm.SubtractConfig:
 			e.warnOfUnknownRacks(c, *change.Value)
+		case change.Name == cluster.CopyRateKey:
+			e.warnOfKafkaThrottle(c, r)
 		default:
 			e.warnOfNoEffect(r, change.Name, *change.Value)
 		}

@@ -37,6 +37,7 @@ type newReplica struct {
 	partition kafkaproto.PartitionID
 	id        uint64
 	node      kafkaproto.NodeID
+	rebuild   bool
 }
 
 type copySample struct {
@@ -86,8 +87,10 @@ func newReplicas(img *meta.Image) (all []newReplica) {
 	for t := range img.Topics() {
 		for i, p := range t.Partitions {
 			for _, r := range p.Replicas {
-				if r.State == meta.ReplicaAdding {
-					all = append(all, newReplica{partition: kafkaproto.PartitionID{Topic: t.ID, Partition: int32(i)}, id: r.ID, node: r.Node})
+				rebuild := r.State == meta.ReplicaHealing
+				if r.State == meta.ReplicaAdding || rebuild {
+					partition := kafkaproto.PartitionID{Topic: t.ID, Partition: int32(i)}
+					all = append(all, newReplica{partition: partition, id: r.ID, node: r.Node, rebuild: rebuild})
 				}
 			}
 		}
@@ -124,9 +127,12 @@ func (w *copyWatch) sample(img *meta.Image, e *engine.Engine, throttle *ext.Thro
 		c := ext.Copy{
 			Topic: p.TP().Topic, Partition: r.partition.Partition, Broker: int32(r.node),
 			BytesLeft: left, TotalBytes: max(p.Size(), left), Rates: history.rates(), Snapshot: f.SnapshotBytes > 0, Restoring: !f.Added,
+			Rebuild: r.rebuild,
 		}
 		if f.Added {
 			c.Throttle = throttle
+		} else if throttle != nil && throttle.BytesPerSecond > 0 { // A rate of 0 pauses only reassignments.
+			c.BacklogThrottle = throttle
 		}
 		copies = append(copies, c)
 		sampled = append(sampled, history)
@@ -134,7 +140,9 @@ func (w *copyWatch) sample(img *meta.Image, e *engine.Engine, throttle *ext.Thro
 
 	advancing := w.advance(histories)
 	for i, history := range sampled {
-		copies[i].Trend = history.trend(copies[i].Throttle, advancing)
+		if !copies[i].Rebuild { // Health reports its partition as under-replicated.
+			copies[i].Trend = history.trend(copies[i].Throttle, advancing)
+		}
 	}
 	w.latest.Store(&copies)
 }
@@ -175,7 +183,7 @@ func sendThrottle(settings *config.Broker, self kafkaproto.NodeID) *ext.Throttle
 	return &ext.Throttle{Setting: settings.CatchUpKey, Broker: int32(self), BytesPerSecond: settings.CatchUpRate}
 }
 
-// Copies returns the progress of reassignments as of the last sample.
+// Copies returns the progress of reassignments and rebuilds as of the last sample.
 func (h health) Copies() ext.CopyReport {
 	report := ext.CopyReport{Broker: int32(h.n.controller.NodeID())}
 	if watch := h.n.progress.Load(); watch != nil {
@@ -183,6 +191,11 @@ func (h health) Copies() ext.CopyReport {
 	}
 	if rate := h.n.config.Broker().FetchRate; rate >= 0 {
 		report.Receives = &ext.Throttle{Setting: "follower.replication.throttled.rate", Broker: report.Broker, BytesPerSecond: rate}
+	}
+	for _, b := range h.n.controller.Image().Brokers() {
+		if b.Fenced {
+			report.Fenced = append(report.Fenced, int32(b.ID))
+		}
 	}
 	return report
 }

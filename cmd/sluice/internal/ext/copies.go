@@ -9,12 +9,14 @@ import (
 // Copies is the tag of ListPartitionReassignments that has the progress of the new replicas of the partitions that the broker leads.
 const Copies Tag[Empty, CopyReport] = 0x5246
 
-// CopyReport is one broker's part in the running reassignments.
+// CopyReport is one broker's part in the running reassignments and rebuilds.
 type CopyReport struct {
 	Broker int32  `json:"broker"`
 	Copies []Copy `json:"copies,omitempty"`
 	// Receives limits the snapshots that this broker fetches for its own new replicas.
 	Receives *Throttle `json:"receives,omitempty"`
+	// Fenced lists the brokers that the controller has not reached for their session timeout.
+	Fenced []int32 `json:"fenced,omitempty"`
 }
 
 // Throttle is a limit that all new replicas share.
@@ -42,6 +44,10 @@ type Copy struct {
 	Restoring bool `json:"restoring,omitempty"`
 	// Throttle is nil without a limit, and if Restoring is true.
 	Throttle *Throttle `json:"throttle,omitempty"`
+	// BacklogThrottle limits the earlier records of a replica that restores redundancy. New records pass it.
+	BacklogThrottle *Throttle `json:"backlog_throttle,omitempty"`
+	// Rebuild is true if the replica replaces a lost or corrupt one on the same broker. That is no reassignment.
+	Rebuild bool `json:"rebuild,omitempty"`
 	// Snapshot is true while the replica receives segment files.
 	Snapshot bool  `json:"snapshot,omitempty"`
 	Trend    Trend `json:"trend,omitempty"`

@@ -31,6 +31,9 @@ func reassignmentList(r *request) (*page, error) {
 			p.add(drainNotice(v, logdirs.Sizes(r.ctx, r.client), b.ID))
 		}
 	}
+	for _, rebuild := range v.Rebuilds(r.ctx, r.client) {
+		p.add(notice{info, "Broker " + digits(rebuild.Broker) + " is rebuilding replicas.", sentence(rebuild.String())})
+	}
 	t := newTable("", "Partition", "From", "To", "Copied", "Left", "Rate", "Throttle", "")
 	t.Empty = empty{"No reassignment is running", "Start one on a topic's Partitions tab, or drain a broker."}
 	for _, m := range paginate(r, t, v.Moves(r.ctx, r.client)) {

@@ -19,8 +19,13 @@ func (v *View) advice() []string {
 		if len(v.Where((*Partition).Leaderless)) > 0 {
 			goal = "the partitions have leaders"
 		}
-		out = append(out, "all brokers are reachable: wait until "+goal+"; if that takes more than a few seconds, check the broker logs")
+		then := "if that takes more than a few seconds, check the broker logs"
+		if len(v.rebuilding()) > 0 {
+			then = `"sluice cluster status" shows the progress of their rebuild`
+		}
+		out = append(out, "all brokers are reachable: wait until "+goal+"; "+then)
 	}
+	out = append(out, v.throttleAdvice()...)
 	atRisk := v.Where(func(p *Partition) bool {
 		return !p.Leaderless() && v.classify(p) != "" && !v.needsRecovery(p) && len(p.state.CaughtUp) <= v.required(p)
 	})

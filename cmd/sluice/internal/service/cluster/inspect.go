@@ -136,6 +136,7 @@ func (b *Broker) probe(whole context.Context, c *service.Client, partitions int)
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)),
 		ConfigNames: []string{
 			drainKey, cordonKey, balancerKey, reserveKey, registryFindingsKey, unappliedKey, config.RemoteURLKey, config.UnconfirmedKey,
+			CopyRateKey, kafkaThrottleKey,
 		},
 	}}
 	resp, err := req.RequestWith(ctx, at)
@@ -149,6 +150,7 @@ func (b *Broker) probe(whole context.Context, c *service.Client, partitions int)
 			if s.Value != nil {
 				b.settings[s.Name] = *s.Value
 			}
+			b.throttle = cmp.Or(kafkaThrottleOf(s), b.throttle)
 		}
 	}
 	if partitions == 0 {

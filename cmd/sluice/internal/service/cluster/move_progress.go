@@ -27,6 +27,8 @@ type MoveProgress struct {
 	// Rates has the bytes copied to all new replicas, and those written to the partition.
 	Rates    *ext.CopyRates `json:"bytes_per_second,omitempty"`
 	Throttle *ext.Throttle  `json:"throttle,omitempty"`
+	// Down lists the brokers that should receive a replica, but are down.
+	Down []int32 `json:"down,omitempty"`
 	// Warning says why the reassignment does not catch up, and what to do.
 	Warning string `json:"warning,omitempty"`
 }
@@ -43,11 +45,19 @@ func (m MoveProgress) String() string {
 	if m.TotalBytes > 0 {
 		text += fmt.Sprintf(", %s of %s left", wording.Bytes(m.BytesLeft), wording.Bytes(m.TotalBytes))
 	}
-	if m.Rates != nil {
-		text += fmt.Sprintf(", copying %s/s while %s/s are written", wording.Bytes(m.Rates.Copied), wording.Bytes(m.Rates.Written))
+	if len(m.Down) > 0 {
+		return text + ", waiting for broker " + joinIDs(m.Down) + ", which is down"
 	}
-	if m.Throttle != nil {
-		text += ", throttle " + m.Throttle.String()
+	return text + paceText(m.Rates, m.Throttle)
+}
+
+// paceText continues a line of progress with whichever of the rates and the throttle are known.
+func paceText(rates *ext.CopyRates, throttle *ext.Throttle) (text string) {
+	if rates != nil {
+		text += fmt.Sprintf(", copying %s/s while %s/s are written", wording.Bytes(rates.Copied), wording.Bytes(rates.Written))
+	}
+	if throttle != nil {
+		text += ", throttle " + throttle.String()
 	}
 	return text
 }
@@ -68,41 +78,79 @@ func RunningMoves(ctx context.Context, c *service.Client) []MoveProgress {
 	return movesAt(ctx, c, brokers.NodeIDs())
 }
 
-// movesAt asks several brokers, because only the leader of a partition knows its progress.
-func movesAt(ctx context.Context, c *service.Client, brokers []int32) []MoveProgress {
+// copyReports is what the brokers report about reassignments and new replicas.
+type copyReports struct {
+	moves    map[Name]MoveProgress
+	copies   map[Name][]ext.Copy
+	receives map[int32]*ext.Throttle
+	fenced   []int32
+	// sizes reads the sizes of all replicas at its first call.
+	sizes func() map[replicaName]int64
+}
+
+// askForCopies asks several brokers, because only the leader of a partition knows its progress.
+func askForCopies(ctx context.Context, c *service.Client, brokers []int32) *copyReports {
 	responses := askEach(ctx, c, brokers, listCopies)
 	responsive := slices.Sorted(maps.Keys(responses))
 
-	moves := make(map[Name]MoveProgress)
-	copies, receives := make(map[Name][]ext.Copy), make(map[int32]*ext.Throttle)
+	r := &copyReports{
+		moves:    make(map[Name]MoveProgress),
+		copies:   make(map[Name][]ext.Copy),
+		receives: make(map[int32]*ext.Throttle),
+		sizes:    sync.OnceValue(func() map[replicaName]int64 { return replicaSizes(ctx, c, responsive) }),
+	}
 	for _, id := range responsive {
 		resp := responses[id]
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				moves[Name{Topic: t.Topic, Number: p.Partition}] = MoveProgress{
+				r.moves[Name{Topic: t.Topic, Number: p.Partition}] = MoveProgress{
 					Topic: t.Topic, Partition: p.Partition, From: without(p.Replicas, p.AddingReplicas), To: without(p.Replicas, p.RemovingReplicas),
 				}
 			}
 		}
 		if report, err := ext.Copies.Get(&resp.UnknownTags); err == nil {
-			receives[report.Broker] = report.Receives
+			r.receives[report.Broker] = report.Receives
+			r.fenced = append(r.fenced, without(report.Fenced, responsive)...)
 			for _, one := range report.Copies {
 				name := Name{Topic: one.Topic, Number: one.Partition}
-				copies[name] = append(copies[name], one)
+				r.copies[name] = append(r.copies[name], one)
 			}
 		}
 	}
+	return r
+}
 
-	all := slices.SortedFunc(maps.Values(moves), func(a, b MoveProgress) int {
+// measure sets the bytes, rates and throttle of the new replicas.
+func (r *copyReports) measure(m *MoveProgress) {
+	if !m.addCopies(r.copies[m.Name()], r.receives) {
+		m.estimate(r.sizes())
+	}
+}
+
+// movesAt returns the reassignments that some brokers report, sorted by name.
+func movesAt(ctx context.Context, c *service.Client, brokers []int32) []MoveProgress {
+	reports := askForCopies(ctx, c, brokers)
+	all := slices.SortedFunc(maps.Values(reports.moves), func(a, b MoveProgress) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	sizes := sync.OnceValue(func() map[replicaName]int64 { return replicaSizes(ctx, c, responsive) })
 	for i := range all {
-		if m := &all[i]; !m.addCopies(copies[m.Name()], receives) {
-			m.estimate(sizes())
-		}
+		reports.measure(&all[i])
+		all[i].noteDown(reports.fenced)
 	}
 	return all
+}
+
+// noteDown replaces any other warning, because no throttle matters while a destination is down.
+func (m *MoveProgress) noteDown(fenced []int32) {
+	for _, id := range m.Adding() {
+		if slices.Contains(fenced, id) {
+			m.Down = append(m.Down, id)
+		}
+	}
+	if len(m.Down) > 0 {
+		m.Warning = fmt.Sprintf(`the reassignment cannot finish, because broker %d is down; start it, or `+
+			`run "sluice partition move %s --cancel"`, m.Down[0], m.Name())
+	}
 }
 
 // askEach sends a request to some brokers at once, and returns the prompt responses by broker.
@@ -154,7 +202,7 @@ func (m *MoveProgress) addCopies(copies []ext.Copy, receives map[int32]*ext.Thro
 		if c.Snapshot && !c.Restoring {
 			c.Throttle = lower(c.Throttle, receives[id])
 		}
-		sum.Throttle = lower(sum.Throttle, c.Throttle)
+		sum.Throttle = lower(sum.Throttle, cmp.Or(c.Throttle, c.BacklogThrottle))
 		if text, remedy := c.Trend.Warning(c.Throttle); text != "" {
 			sum.Warning = text + "; " + remedy
 		}

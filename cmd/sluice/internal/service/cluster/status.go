@@ -22,6 +22,8 @@ type StatusReport struct {
 	Notes []string `json:"notes,omitempty"`
 	// Reassignments are set only by Status.
 	Reassignments []MoveProgress `json:"reassignments,omitempty"`
+	// Rebuilds are set only by Status.
+	Rebuilds []RebuildProgress `json:"rebuilds,omitempty"`
 }
 
 // BrokerStatus is a broker in a StatusReport.
@@ -56,6 +58,7 @@ func Status(ctx context.Context, c *service.Client) (StatusReport, error) {
 	}
 	status := v.status()
 	status.Reassignments = v.Moves(ctx, c)
+	status.Rebuilds = v.Rebuilds(ctx, c)
 	return status, nil
 }
 

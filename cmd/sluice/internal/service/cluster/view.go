@@ -59,6 +59,7 @@ type Broker struct {
 	Cordoned bool
 
 	settings      map[string]string
+	throttle      *kafkaThrottle
 	digest        ext.Digest // of its metadata; zero if unknown
 	denied        bool       // the user may not describe its settings
 	free, reserve int64      // bytes of disk space; zero if unknown
