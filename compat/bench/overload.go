@@ -170,6 +170,11 @@ func (r *overloadRun) besideApplication(ctx context.Context, topics overload.Top
 			return err
 		}
 	}
+	if r.job == gatherJob {
+		if err := r.volumes.unlimited(func() error { return r.scatterAndFill(ctx) }); err != nil {
+			return err
+		}
+	}
 	if r.link != "" {
 		defer func() {
 			_, liftErr := command("tc", "qdisc", "delete", "dev", "lo", "root")
@@ -211,6 +216,8 @@ func (r *overloadRun) runJob(ctx context.Context) (err error) {
 	switch r.job {
 	case idleJob:
 		time.Sleep(10 * time.Second)
+	case gatherJob:
+		return r.gather(ctx)
 	case replayJob:
 		err = bulkJob{Load: r.load, Seeds: r.seeds(), Topic: r.topic, Replay: true}.spawn()
 	default:

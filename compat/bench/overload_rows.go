@@ -26,6 +26,7 @@ const (
 	idleJob                // nothing, for ten seconds
 	replayJob              // a consumer reads the load's records, which are not in the page cache
 	restartJob             // a write during which the last broker is killed and started again
+	gatherJob              // the last broker receives the load's records from all others
 )
 
 // overloadRow fills one resource.
@@ -69,6 +70,9 @@ func overloadRows() []overloadRow {
 	unsynced.name += ", relaxed"
 	unsynced.relaxed = true
 
+	gather := overloadRow{name: "125 MiB/s, four brokers send to one", brokers: 5, partitions: 20, mibps: 125, iops: 3000, job: gatherJob}
+	gather.load = load(10, -1, large, 1600)
+
 	return []overloadRow{
 		single, unsynced,
 		three("no load", idleJob, overload.Load{}),
@@ -84,6 +88,6 @@ func overloadRows() []overloadRow {
 		operations(1, 2000, 3000, 2000),
 		operations(3, 300, 750, 1000),
 		operations(3, 300, 300, 600),
-		links, cpu,
+		links, cpu, gather,
 	}
 }
