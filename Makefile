@@ -73,7 +73,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age bench-readme diff compat chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age bench-readme diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -288,6 +288,16 @@ compat: build ## third-party clients and tools against the built broker (install
 	@SLUICE_BIN=$(abspath $(BIN)) compat/run $(SUITES); status=$$?; \
 	command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! SKIPPED tutorial: no JVM, or no Kafka's tools at $(KAFKA)"; exit $$status; }; \
 	SLUICE_BIN=$(abspath $(BIN)) SLUICE_README="$(KAFKA)" $(GO) test -vet=off -count=1 -run Readme ./compat/docs && exit $$status
+
+kafka-tests: export PATTERN := $(value RUN)
+kafka-tests: $(if $(SLUICE_BIN),,build) ## Apache Kafka's own integration tests (needs Linux, a JDK and Maven; RUN=Class#method, KAFKA_TESTS="-replicated" or "-kafka")
+	$(GO) run ./compat/kafkatests -bin $(or $(SLUICE_BIN),$(BIN)) $(KAFKA_TESTS) $${PATTERN:+"$$PATTERN"}
+
+kafka-tests-short: KAFKA_TESTS = -short $(SLUICE_ARTIFACTS:%=-out %/kafka-tests)
+kafka-tests-short: kafka-tests ## the part of them that CI runs
+
+kafka-tests-install: ## only fetch their jars and compile their harness, under ~/.cache/sluice
+	$(GO) run ./compat/kafkatests -install
 
 $(ZENSICAL)/installed:
 	rm -rf $(@D) && python3 -m venv $(@D)
