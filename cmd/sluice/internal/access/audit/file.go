@@ -22,14 +22,34 @@ func (f *rotatingFile) open() (err error) {
 	return err
 }
 
-// Write appends one line, or leaves the file unchanged.
-func (f *rotatingFile) Write(line []byte) (int, error) {
-	if f.file == nil {
-		if err := f.open(); err != nil {
-			return 0, err
+// follow makes the open file the one that the path names, which differs once a tool such as logrotate has renamed or
+// deleted it.
+func (f *rotatingFile) follow() (fs.FileInfo, error) {
+	if f.file != nil {
+		open, err := f.file.Stat()
+		if err != nil {
+			return nil, err
+		}
+
+		named, err := os.Stat(f.path)
+		replaced := err == nil && !os.SameFile(open, named)
+		if !replaced && !errors.Is(err, fs.ErrNotExist) {
+			return open, nil
+		}
+		if err := f.close(); err != nil {
+			return nil, err
 		}
 	}
-	info, err := f.file.Stat()
+
+	if err := f.open(); err != nil {
+		return nil, err
+	}
+	return f.file.Stat()
+}
+
+// Write appends one line, or leaves the file unchanged.
+func (f *rotatingFile) Write(line []byte) (int, error) {
+	info, err := f.follow()
 	if err != nil {
 		return 0, err
 	}
