@@ -99,8 +99,19 @@ func releaseEnv(binary string) []string {
 	if releases[0].built.Load() && binary == releases[0].path {
 		return []string{"GOMAXPROCS=1"}
 	}
-	return nil
+	for i := range releases[:releasesWithoutEphemeral] {
+		if releases[i].built.Load() && binary == releases[i].path {
+			return nil
+		}
+	}
+	return []string{EphemeralEnv}
 }
+
+// EphemeralEnv is the variable with which a broker accepts a test's temporary directory without a warning.
+const EphemeralEnv = "KAFKA_SLUICE_DATA_EPHEMERAL=true"
+
+// releasesWithoutEphemeral is the number of releases that would log EphemeralEnv as an unknown setting.
+const releasesWithoutEphemeral = 10
 
 func buildReleased(commit string) (string, error) {
 	var output strings.Builder

@@ -139,7 +139,7 @@ func (b block) run(t *testing.T, dir, address string) {
 	script := "set -euo pipefail\n" + strings.NewReplacer("localhost:9092", address, "--port 19092", "--port 0").Replace(b.script)
 	command := exec.CommandContext(ctx, "bash", "-c", script)
 	command.Dir = dir
-	command.Env = append(os.Environ(), "SLUICE_BOOTSTRAP_SERVER="+address)
+	command.Env = append(os.Environ(), "SLUICE_BOOTSTRAP_SERVER="+address, cluster.EphemeralEnv)
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
 	command.WaitDelay = time.Second

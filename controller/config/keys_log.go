@@ -262,6 +262,11 @@ var logKeys = []Key{
 			"default: see `sluice docs reference/limits`.",
 	},
 	{
+		Name: "sluice.data.ephemeral", Type: Bool, Default: "false", Ours: true,
+		Doc: "Set it to true if this node's data is meant to be temporary, as in a test. The node then accepts a temporary directory, " +
+			"memory or a container's own files without a warning. See `sluice docs operate/monitor`.",
+	},
+	{
 		Name: "sluice.wal.dir", Type: String, Null: true, Ours: true,
 		Doc: "The absolute path, of at most 400 bytes, of a directory on another volume for the write-ahead log. See `sluice docs operate/deploy`.",
 	},

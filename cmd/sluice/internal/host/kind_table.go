@@ -51,6 +51,9 @@ var sections = []struct {
 			Cause: "The [headroom](metrics.md) of a disk is below 10 % of its size, or below 250 GB on a disk over 2.5 TB. A headroom " +
 				"of 10 GB or more counts only if the node's logs are larger.",
 			Remedy: "As for `disk_full`, before writes fail."},
+		{Name: "storage_ephemeral", Severity: Warning, Readers: Administrators, Page: "operate/monitor",
+			Cause:  "A node stores data [where it does not last](../operate/monitor.md#storage-that-does-not-last), such as in `/tmp`, in memory or outside a container's volume.",
+			Remedy: "Stop the node and move the files to a volume. For a test, set `sluice.data.ephemeral=true`."},
 		{Name: "wal_volume_shared", Severity: Warning, Readers: Public, Page: "operate/deploy",
 			Cause:  "`sluice.wal.dir` is on the data directory's file system or on the root file system.",
 			Remedy: "[Mount a volume](../operate/deploy.md#a-volume-for-the-write-ahead-log) there, or remove the setting."},

@@ -38,6 +38,7 @@ type Monitor struct {
 	walDir  string
 	sharing Sharing
 	last    atomic.Pointer[sample]
+	risks   atomic.Pointer[[]Risk]
 	warned  bool // of the current shortage; only measure uses it
 }
 
@@ -144,5 +145,18 @@ func (m *Monitor) Problems() (all []host.Problem) {
 			Remedy: SharingRemedy,
 		})
 	}
+
+	if risks := m.risks.Load(); risks != nil {
+		for _, r := range *risks {
+			all = append(all, host.Problem{Kind: "storage_ephemeral", Severity: host.Warning, Text: "on " + node + ", " + r.Text(), Remedy: r.Remedy()})
+		}
+	}
 	return all
+}
+
+// Report adds the result of Survey to the problems. It does nothing if m is nil.
+func (m *Monitor) Report(risks []Risk) {
+	if m != nil {
+		m.risks.Store(&risks)
+	}
 }

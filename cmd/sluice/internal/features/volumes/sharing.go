@@ -1,12 +1,10 @@
 package volumes
 
 import (
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
+	"fmt"
 	"syscall"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 )
 
 // Sharing names the file system that the write-ahead log shares. It is empty if none is known: partitions or logical
@@ -23,8 +21,8 @@ const SharingRemedy = "stop the node cleanly, then move the directory's files to
 
 // WALSharing compares the file systems of two directories. One that does not exist is where it would be created.
 func WALSharing(dataDir, walDir string) Sharing {
-	mounts, _ := os.ReadFile("/proc/self/mountinfo") // Only Linux has it, and only Btrfs needs it.
-	return sharingOf(func(dir string) fileSystem { return fileSystemOf(dir, string(mounts)) }, dataDir, walDir)
+	table := mounts.Read()
+	return sharingOf(func(dir string) fileSystem { return fileSystemOf(dir, table) }, dataDir, walDir)
 }
 
 func sharingOf(locate func(dir string) fileSystem, dataDir, walDir string) Sharing {
@@ -46,13 +44,13 @@ type fileSystem struct {
 	btrfs  string // from the mount table, because stat gives each subvolume its own device
 }
 
-func fileSystemOf(dir, mounts string) fileSystem {
-	dir, err := nearestExisting(dir)
+func fileSystemOf(dir string, table mounts.Table) fileSystem {
+	dir, _, err := mounts.Resolve(dir)
 	if err != nil {
 		return fileSystem{}
 	}
-	if device := btrfsDevice(dir, mounts); device != "" {
-		return fileSystem{btrfs: device}
+	if m := table.Holding(dir); m.FSType == "btrfs" {
+		return fileSystem{btrfs: fmt.Sprint(m.Major, ":", m.Minor)}
 	}
 
 	var stat syscall.Stat_t
@@ -60,46 +58,4 @@ func fileSystemOf(dir, mounts string) fileSystem {
 		return fileSystem{}
 	}
 	return fileSystem{device: uint64(stat.Dev)} //nolint:unconvert // The type depends on the platform.
-}
-
-// nearestExisting returns the absolute path, without symbolic links, of dir or of its nearest ancestor that exists.
-func nearestExisting(dir string) (string, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return "", err
-	}
-
-	for {
-		resolved, err := filepath.EvalSymlinks(dir)
-		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
-			return resolved, err
-		}
-		dir = filepath.Dir(dir)
-	}
-}
-
-var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-
-// btrfsDevice returns major:minor of the mount that holds dir, if that is Btrfs. proc_pid_mountinfo(5) gives the format.
-func btrfsDevice(dir, mounts string) (device string) {
-	longest := 0
-	for line := range strings.Lines(mounts) {
-		mount, source, _ := strings.Cut(line, " - ")
-		fields := strings.Split(mount, " ")
-		if len(fields) < 5 {
-			continue
-		}
-
-		point := strings.TrimSuffix(mountEscapes.Replace(fields[4]), "/") + "/"
-		if len(point) < longest || !strings.HasPrefix(dir+"/", point) {
-			continue
-		}
-
-		longest = len(point)
-		device = ""
-		if strings.HasPrefix(source, "btrfs ") {
-			device = fields[2]
-		}
-	}
-	return device
 }

@@ -61,20 +61,3 @@ func TestSharingFollowsLinksToDirectoriesThatDoNotExistYet(t *testing.T) {
 		t.Errorf("through a link to another file system: got %q", got)
 	}
 }
-
-func TestBtrfsDevice(t *testing.T) {
-	const mounts = `40 30 0:35 /@wal /mnt/my\040wal rw shared:2 - btrfs /dev/sda2 rw,subvol=/@wal
-30 1 0:35 /@ / rw shared:1 - btrfs /dev/sda2 rw,subvol=/@
-41 30 0:50 / /mnt/data rw - btrfs /dev/sdb rw
-42 30 0:51 / /mnt/covered rw - btrfs /dev/sdc rw
-43 42 8:48 / /mnt/covered rw - ext4 /dev/sdd rw
-44 30 8:64 / /mnt/my\040disk rw - xfs /dev/sde rw
-`
-	for dir, want := range map[string]string{
-		"/": "0:35", "/mnt/my wal/log": "0:35", "/mnt/data": "0:50", "/mnt/data2": "0:35", "/mnt/covered/log": "", "/mnt/my disk": "",
-	} {
-		if got := btrfsDevice(dir, mounts); got != want {
-			t.Errorf("%s: got %q, want %q", dir, got, want)
-		}
-	}
-}
