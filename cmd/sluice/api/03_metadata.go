@@ -88,6 +88,7 @@ func (b *Broker) metadataAnswer(
 	resp := kmsg.NewPtrMetadataResponse()
 	resp.ThrottleMillis = 0
 	nodes := b.nodes(r.Conn)
+	r.noteLoopback(nodes)
 	for _, n := range nodes {
 		mb := kmsg.NewMetadataResponseBroker()
 		mb.NodeID, mb.Host, mb.Port, mb.Rack = n.id, n.host, n.port, n.rack

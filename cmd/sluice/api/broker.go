@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -64,6 +65,8 @@ type Broker struct {
 	ClusterID string
 	// Advertise gives the address that a client on this connection reaches the broker at.
 	Advertise func(c *server.Conn) (host string, port int32)
+	// IsContainerHost, if set, reports whether a client may have come through a published port of the broker's container.
+	IsContainerHost func(client net.IP) bool
 
 	Authorizer *authz.Authorizer // nil if ACLs are not enforced
 	Lease      *authz.Lease      // nil unless sluice.security.max.staleness.ms is set in a cluster

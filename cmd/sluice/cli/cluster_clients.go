@@ -19,9 +19,9 @@ func (e *env) clusterClientsCommand() *cobra.Command {
 		Use:   "clients [TEXT...]",
 		Short: "Show what the brokers recently did to clients, and why",
 		Long: `Lists refused connections, logins, joins and requests, rebalances, removed members, fenced producers, created,
-deleted and missing topics, settings without effect, full pipelines, dropped batches with acks=0, and clients that
-take many producer ids. The newest comes last. Each TEXT must occur in the kind, code, client id, principal, address
-or resource.`,
+deleted and missing topics, settings without effect, full pipelines, dropped batches with acks=0, clients that take
+many producer ids, and remote clients that are sent to localhost. The newest comes last. Each TEXT must occur in the
+kind, code, client id, principal, address or resource.`,
 		Example: `  sluice cluster clients
   sluice cluster clients member_removed billing
   sluice cluster clients -o json`,

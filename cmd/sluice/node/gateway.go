@@ -6,7 +6,49 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 )
+
+// surroundings is what a broker knows of the network between it and its clients.
+type surroundings struct {
+	gateway     net.IP // nil if there is no default route
+	inContainer bool
+}
+
+func readSurroundings() surroundings {
+	s := surroundings{gateway: defaultGateway()}
+	if s.gateway != nil {
+		s.inContainer = mounts.Read().InContainer(mounts.HasEngineMarker())
+	}
+	return s
+}
+
+// isContainerHost reports whether a client has the address that those of a container's published port have.
+func (s surroundings) isContainerHost(client net.IP) bool {
+	return s.inContainer && s.gateway.Equal(client)
+}
+
+// hostFor returns the host to advertise to a client that has connected to a local address. bound is the host in listeners.
+//
+// Kafka advertises the listener's host. The local address is the same place and needs no name server, so it replaces the
+// name unless the client may have come through address translation.
+func (s surroundings) hostFor(bound string, client, local net.IP) string {
+	ip := net.ParseIP(bound)
+	namesAddress := ip != nil && !ip.IsUnspecified()
+	namesHost := ip == nil && bound != ""
+	fromInternet := local.IsPrivate() && client.IsGlobalUnicast() && !client.IsPrivate()
+
+	switch {
+	case local.IsLoopback() || namesAddress: // "localhost" may resolve to ::1 where the listener has only IPv4.
+		return local.String()
+	case s.isContainerHost(client):
+		return "localhost"
+	case namesHost && (s.gateway.Equal(client) || fromInternet):
+		return bound
+	}
+	return local.String()
+}
 
 // defaultGateway reads the IPv4 default route: inside a container, clients of a published port
 // come from there. nil where there is none to be read.

@@ -15,6 +15,7 @@ import (
 // serve binds the listeners and lets clients in.
 func (n *Node) serve(ctx context.Context) error {
 	n.serveReports()
+	n.broker.IsContainerHost = n.advertise.network.isContainerHost
 	cfg := n.config.Broker()
 	o := server.Options{
 		MaxRequestBytes: cfg.MaxRequestBytes, IdleTimeout: cfg.IdleTimeout,
@@ -99,18 +100,17 @@ func endpoints(cfg *config.Broker) []meta.Endpoint {
 
 // advertiser answers "where does this client reach the broker". An advertised.listeners value
 // always wins; without one the answer is chosen for each connection: the name that a TLS client asked
-// for, since the certificate is checked against it; for a loopback peer and the default gateway (a published
-// container port) localhost, for all others the local address that they connected to.
+// for, since the certificate is checked against it, and otherwise what surroundings.hostFor says.
 type advertiser struct {
 	explicit map[string]config.Listener
 	ports    map[string]int32
-	gateway  net.IP
+	network  surroundings
 	hosts    map[string]string // that the listeners are bound to
 	keys     *keyring
 }
 
 func newAdvertiser(cfg *config.Broker, keys *keyring) *advertiser {
-	a := &advertiser{explicit: make(map[string]config.Listener), gateway: defaultGateway(), hosts: make(map[string]string), keys: keys}
+	a := &advertiser{explicit: make(map[string]config.Listener), network: readSurroundings(), hosts: make(map[string]string), keys: keys}
 	for _, l := range cfg.Listeners {
 		a.hosts[l.Name] = l.Host
 	}
@@ -154,15 +154,7 @@ func (a *advertiser) address(c *server.Conn) (string, int32) {
 			return host, int32(local.Port)
 		}
 	}
-	if peer.IP.IsLoopback() || a.gateway != nil && a.gateway.Equal(peer.IP) {
-		// The loopback address itself, not the name: "localhost" may resolve to ::1 where the
-		// listener is bound to IPv4 alone.
-		if local.IP.IsLoopback() {
-			return local.IP.String(), int32(local.Port)
-		}
-		return "localhost", int32(local.Port)
-	}
-	return local.IP.String(), int32(local.Port)
+	return a.network.hostFor(a.hosts[name], peer.IP, local.IP), int32(local.Port)
 }
 
 // certifiedName returns the listener's host name if its certificate is valid for that name but not for the local address.

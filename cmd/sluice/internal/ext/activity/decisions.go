@@ -30,13 +30,18 @@ const (
 	ManyProducerIDs   Kind = "many_producer_ids"
 	PipelineFull      Kind = "pipeline_full"
 	BatchDropped      Kind = "batch_dropped"
+	SentToLocalhost   Kind = "sent_to_localhost"
+	// HostSentToLocalhost is about the host of the broker's container, which is right if the port is published.
+	HostSentToLocalhost Kind = "host_sent_to_localhost"
 )
 
 // Title returns the kind in words.
 func (k Kind) Title() string { return strings.ReplaceAll(string(k), "_", " ") }
 
 // Routine reports whether the decision is no sign of a fault.
-func (k Kind) Routine() bool { return k == GroupRebalanced || k == TopicCreated || k == TopicDeleted }
+func (k Kind) Routine() bool {
+	return k == GroupRebalanced || k == TopicCreated || k == TopicDeleted || k == HostSentToLocalhost
+}
 
 const (
 	maxDecisions = 500
