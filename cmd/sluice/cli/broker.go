@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
-	"os"
 	"os/signal"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/timerslack"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"
@@ -29,6 +31,8 @@ type broker struct {
 	layers []config.Layer
 	dir    string // "": where the configuration says
 	log    *slog.Logger
+	// defaultDir is true if neither a flag nor a setting names the data directory.
+	defaultDir bool
 	// ready is called once clients can connect; nil shows serve's first screen.
 	ready func(s *screen) error
 	// otherPort says how to choose another port, for the error about one in use.
@@ -37,6 +41,10 @@ type broker struct {
 	reread func() (*config.Static, string, error)
 	// unsynced skips all syncs.
 	unsynced bool
+	// temporary is true for dev, which deletes its data and stops with its terminal.
+	temporary bool
+	// underSystemd selects the advice and the exit statuses that suit a unit.
+	underSystemd bool
 }
 
 // wrapFS returns the wrapper of the broker's file system, given that of its surroundings. Both may be nil.
@@ -63,34 +71,28 @@ func (e *env) logger(calm bool) *slog.Logger {
 		return slog.New(slog.NewTextHandler(e.stderr, o))
 	}
 	o.ReplaceAttr = withErrAlias
-	return slog.New(slog.NewJSONHandler(wording.JSONWriter{W: e.stderr}, o))
+	asJSON := func(w io.Writer) slog.Handler { return slog.NewJSONHandler(wording.JSONWriter{W: w}, o) }
+	if e.logsToJournal() {
+		return slog.New(loggers.ForJournal(e.stderr, asJSON))
+	}
+	return slog.New(asJSON(e.stderr))
 }
 
 // serve runs a broker until a signal comes or the data directory fails.
 func (e *env) serve(b broker) error {
-	loaded, err := e.brokerConfig(b.layers, b.dir)
-	for _, w := range loaded.Warnings {
-		b.log.Warn(w.Text)
-	}
+	reload := e.hangups(b)
+	defer reload.close()
+
+	static, err := e.settings(&b)
 	if err != nil {
-		return usagef("invalid configuration: %w", err)
+		return err
 	}
-	static := loaded.Static
-	if b.dir == "" {
-		if b.dir, err = e.dataDir(loaded.Dir); err != nil {
-			return err
-		}
+	risks, err := b.prepare(static)
+	if err != nil {
+		return err
 	}
-	if walDir := static.Get("sluice.wal.dir"); walDir != "" { // Mark would write to a data directory that is not mounted.
-		if _, err := (&store.Options{Dir: b.dir, WALDir: walDir}).CheckWALDir(); err != nil {
-			return b.startError(static, err)
-		}
-	}
-	if err := startup.Mark(b.dir, static.Get("sluice.data.world.readable") == "true"); err != nil {
-		return b.startError(static, err)
-	}
-	reload := e.surroundings.Hangups
-	if reload == nil {
+
+	if e.surroundings.Hangups == nil {
 		if err := timerslack.Raise(); err != nil {
 			b.log.Debug("failed to raise the timer slack; a light load takes more CPU", "error", err)
 		}
@@ -98,16 +100,16 @@ func (e *env) serve(b broker) error {
 		// Whoever read our output may leave: that must not stop a broker.
 		signal.Ignore(syscall.SIGPIPE)
 		defer signal.Reset(syscall.SIGPIPE)
-		if static.UsesTLS() && b.ready == nil { // A dev broker stops with its terminal.
-			signals := reloadSignals()
-			defer signal.Stop(signals)
-			reload = signals
+		if static.UsesTLS() && !b.temporary {
+			reload.subscribe()
 		}
 	}
+
 	failed := make(chan error, 1)
 	started := time.Now()
+	log, endStatus := e.startStatus(b)
 	n, err := node.Start(e.ctx, node.Options{
-		Static: static, Dir: b.dir, Logger: b.log, Version: version(), Machine: e.surroundings.Machine,
+		Static: static, Dir: b.dir, Logger: log, Version: version(), Machine: e.surroundings.Machine,
 		WrapFS: b.wrapFS(e.surroundings.WrapFS), RereadWithDir: b.reread,
 		OnFailed: func(err error) {
 			select {
@@ -116,8 +118,17 @@ func (e *env) serve(b broker) error {
 			}
 		},
 	})
+	endStatus()
+	if errors.Is(err, context.Canceled) && e.ctx.Err() != nil {
+		return b.stoppedEarly(err)
+	}
 	if err != nil {
 		return b.startError(static, err)
+	}
+
+	host.Find[*volumes.Monitor](n.Broker().Features).Report(risks)
+	for _, r := range risks {
+		b.log.Warn(r.String())
 	}
 	if b.ready == nil {
 		b.ready = e.firstScreen
@@ -128,7 +139,8 @@ func (e *env) serve(b broker) error {
 	}
 	for err == nil && e.ctx.Err() == nil {
 		select {
-		case <-reload:
+		case <-reload.requests:
+			b.log.Info("received SIGHUP; reloading any certificates; other changes of the configuration need a restart")
 			n.ReloadTLS()
 		case err = <-failed:
 			err = fmt.Errorf("stopping after a fatal error (data directory %s): %w", b.dir, err)
@@ -139,6 +151,53 @@ func (e *env) serve(b broker) error {
 	return errors.Join(err, b.stop(n))
 }
 
+// settings reads the configuration, and sets the data directory if it is open.
+func (e *env) settings(b *broker) (*config.Static, error) {
+	loaded, err := e.brokerConfig(b.layers, b.dir)
+	for _, w := range loaded.Warnings {
+		b.log.Warn(w.Text)
+	}
+	if err != nil {
+		return nil, b.configurationError(usagef("invalid configuration: %w", err))
+	}
+
+	if b.dir == "" {
+		b.defaultDir = loaded.Static.Get("log.dirs") == ""
+		b.dir, err = e.dataDir(loaded.Dir)
+	}
+	return loaded.Static, err
+}
+
+// prepare checks the directories before the first write, and returns the warnings about them.
+func (b *broker) prepare(static *config.Static) (risks []volumes.Risk, err error) {
+	if !b.temporary {
+		risks = volumes.Survey(static, b.dir, b.defaultDir)
+	}
+	if i := slices.IndexFunc(risks, volumes.Risk.Fatal); i >= 0 {
+		return nil, usagef("%s", risks[i])
+	}
+
+	if err := startup.CheckTrial(static, b.dir); err != nil {
+		return nil, err
+	}
+	if walDir := static.Get("sluice.wal.dir"); walDir != "" { // Mark would write to a data directory that is not mounted.
+		if _, err := (&store.Options{Dir: b.dir, WALDir: walDir}).CheckWALDir(); err != nil {
+			return nil, b.startError(static, err)
+		}
+	}
+	if err := startup.Mark(b.dir, static.Get("sluice.data.world.readable") == "true"); err != nil {
+		return nil, b.startError(static, err)
+	}
+	return risks, nil
+}
+
+// stoppedEarly handles the error of a start that a signal has ended. Only a failure to close is an error.
+func (b *broker) stoppedEarly(err error) error {
+	failures := slices.DeleteFunc(unjoined(err), func(err error) bool { return errors.Is(err, context.Canceled) })
+	b.log.Info("stopped before the start was complete", "clean", len(failures) == 0)
+	return errors.Join(failures...)
+}
+
 func (b *broker) stop(n *node.Node) error {
 	b.log.Info("stopping")
 	began := time.Now()
@@ -146,48 +205,5 @@ func (b *broker) stop(n *node.Node) error {
 	defer cancel()
 	err := n.Stop(ctx)
 	b.log.Info("stopped", "took_ms", time.Since(began).Milliseconds(), "clean", err == nil)
-	return err
-}
-
-// startError says in one sentence why a broker did not start, and what to do.
-func (b *broker) startError(static *config.Static, err error) error {
-	listeners, inWALDir := static.Get("listeners"), strings.Contains(err.Error(), "sluice.wal.dir: ")
-	switch {
-	case errors.Is(err, host.ErrPortConflict):
-		return failf(exitConflict, "%w", err)
-	case errors.Is(err, syscall.EADDRINUSE) && strings.Contains(err.Error(), "sluice.http."):
-		return failf(exitConflict, "%w", err)
-	case errors.Is(err, syscall.EADDRINUSE) && strings.Contains(err.Error(), "listen for other brokers"):
-		return failf(exitConflict, "%w; stop the process using it, or set sluice.peer.listener", err)
-	case errors.Is(err, syscall.EADDRINUSE):
-		other := b.otherPort
-		if other == "" {
-			other = "--override listeners=PLAINTEXT://:19092"
-		}
-		return failf(exitConflict, "listener address %s is already in use; "+
-			"stop the process using it, or choose another port with %s", listeners, other)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return failf(exitFailed, "cannot bind %s: no local interface has that address; "+
-			"set listeners to a local address, and advertised.listeners to the address that clients use", listeners)
-	case errors.Is(err, vfs.ErrLocked) && inWALDir:
-		return failf(exitConflict, "sluice.wal.dir=%s is in use by another broker; give each broker its own", static.Get("sluice.wal.dir"))
-	case errors.Is(err, syscall.EROFS) && inWALDir:
-		return failf(exitFailed, "%w; mount it writable, or copy the directory to another volume and set sluice.wal.dir to the copy", err)
-	case errors.Is(err, vfs.ErrLocked):
-		return failf(exitConflict, "data directory %s is in use by another broker; "+
-			"stop that broker, or choose another directory with --data", b.dir)
-	case errors.Is(err, os.ErrPermission) && (inWALDir || strings.Contains(err.Error(), "store.location")):
-		return failf(exitDenied, "%w; grant this user access", err)
-	case errors.Is(err, os.ErrPermission):
-		return failf(exitDenied, "%w; grant this user access, or choose another directory with --data", err)
-	}
-	// The store says itself what it was opening.
-	if text, ok := strings.CutPrefix(err.Error(), "open the data directory: "); ok {
-		var causes []error
-		for line := range strings.SplitSeq(text, "\n") {
-			causes = append(causes, errors.New(line))
-		}
-		return &exitError{exitFailed, errors.Join(causes...)}
-	}
 	return err
 }

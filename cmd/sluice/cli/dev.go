@@ -90,7 +90,7 @@ func (e *env) dev(o devFlags) (err error) {
 		defer func() { shop.Close() }()
 	}
 	return e.serve(broker{
-		layers: layers, dir: dir, log: e.logger(true), otherPort: "--port 19092, or --port 0 for a free port",
+		layers: layers, dir: dir, temporary: true, log: e.logger(true), otherPort: "--port 19092, or --port 0 for a free port",
 		unsynced: !slices.ContainsFunc(given, func(l config.Layer) bool { return l.Values["sluice.durability"] != "" }),
 		ready: func(s *screen) (err error) {
 			if !e.quiet {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
@@ -52,7 +53,11 @@ func (e *env) exit(err error) int {
 		return exitInterrupted
 	}
 	if text := strings.TrimSpace(errorText(err)); text != "" {
-		fmt.Fprintf(e.stderr, "sluice: %s\n", text)
+		text = "sluice: " + text
+		if e.logsToJournal() {
+			text = loggers.JournalError(text)
+		}
+		fmt.Fprintln(e.stderr, text)
 	}
 	return codeOf(err)
 }

@@ -126,6 +126,7 @@ func (l *local) arguments(b *localBroker) []string {
 	overrides := []string{
 		fmt.Sprint("default.replication.factor=", min(l.state.Founders, 3)),
 		"sluice.schema.registry.listeners=" + l.registryListener(b), "sluice.schema.registry.port.fallback=true",
+		"sluice.data.ephemeral=true",
 	}
 	if n := l.state.InternalPartitions; n > 0 {
 		for _, topic := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {

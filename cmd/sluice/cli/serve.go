@@ -21,24 +21,27 @@ func (e *env) serveCommand() *cobra.Command {
 		Long: `--override takes precedence over KAFKA_* environment variables, which take precedence over the file.
 "sluice config print" shows the resulting settings, and "sluice config explain KEY" describes one.
 Data is stored in --data or log.dirs, by default $XDG_DATA_HOME/sluice.
-SIGTERM shuts the broker down gracefully within 30 s. If it uses TLS, SIGHUP reloads its certificates.`,
+SIGTERM shuts the broker down gracefully within 30 s. SIGHUP reloads its certificates, and stops only a broker
+that runs in a terminal without TLS.`,
 		Example: `  sluice serve
   sluice serve --data ./sluicedata --override num.partitions=3
   sluice serve server.properties
   KAFKA_NUM_PARTITIONS=3 sluice serve --override listeners=PLAINTEXT://127.0.0.1:19092`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(_ *cobra.Command, args []string) (err error) {
 			if len(seeds) > 0 {
 				overrides = append(overrides, "sluice.seeds="+strings.Join(seeds, ","))
 			}
 			if len(users) > 0 {
 				overrides = append(overrides, "sluice.bootstrap.scram="+strings.Join(users, ","))
 			}
-			layers, err := e.layers(args, overrides)
-			if err != nil {
-				return err
+			defer func() { e.notifyExit(err) }()
+
+			b := broker{dir: data, log: e.logger(false), reread: e.rereader(args, overrides, data), underSystemd: e.underSystemd()}
+			if b.layers, err = e.layers(args, overrides); err != nil {
+				return b.configurationError(err)
 			}
-			return e.serve(broker{layers: layers, dir: data, log: e.logger(false), reread: e.rereader(args, overrides, data)})
+			return e.serve(b)
 		},
 	}
 	cmd.Flags().StringArrayVar(&overrides, "override", nil, "override a setting, as key=value; may be repeated")

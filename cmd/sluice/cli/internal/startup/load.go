@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -33,6 +34,9 @@ type Input struct {
 	Root string
 	// Lint rejects a misspelt restriction and invalid declarations even if the data directory has data.
 	Lint bool
+
+	// lookupUser replaces user.Lookup in tests.
+	lookupUser func(name string) (*user.User, error)
 }
 
 // Result is the configuration to start with. Warnings is also set when Load fails.
@@ -55,6 +59,10 @@ func Load(in Input) (Result, error) {
 	}
 	result.Warnings = append(result.Warnings, result.Static.ReplicationWarnings(recordedLevel(result.Dir))...)
 	var errs []error
+	if in.Lint {
+		result.Warnings = slices.Concat(result.Warnings, in.storageWarnings(result), in.serviceWarnings(result.Static))
+		errs = append(errs, CheckTrial(result.Static, result.Dir))
+	}
 	for _, misspelt := range result.Static.MisspeltRestrictions() {
 		if in.Lint || !hasData(result.Dir) {
 			errs = append(errs, errors.New(misspelt.Text))
