@@ -42,14 +42,14 @@ const (
 	inDocker = container + `510 500 8:1 /var/lib/docker/containers/$ID/resolv.conf /etc/resolv.conf rw,relatime - ext4 /dev/sda1 rw
 511 500 8:1 /var/lib/docker/containers/$ID/hostname /etc/hostname rw,relatime - ext4 /dev/sda1 rw
 512 500 8:1 /var/lib/docker/containers/$ID/hosts /etc/hosts rw,relatime - ext4 /dev/sda1 rw
-513 500 8:1 /home/ada/peer /run/secrets/peer rw,relatime - ext4 /dev/sda1 rw
-514 500 8:1 /home/ada/config /etc/sluice rw,relatime - ext4 /dev/sda1 rw
+513 500 8:1 /srv/shop/peer /run/secrets/peer rw,relatime - ext4 /dev/sda1 rw
+514 500 8:1 /srv/shop/config /etc/sluice rw,relatime - ext4 /dev/sda1 rw
 `
 	anonymous = "520 500 8:1 /var/lib/docker/volumes/$ID/_data /var/lib/sluice rw,relatime master:1 - ext4 /dev/sda1 rw\n"
 	inPodman  = container + `510 500 0:45 /containers/overlay-containers/$ID/userdata/hosts /etc/hosts rw,nosuid,nodev - tmpfs tmpfs rw
 511 500 0:45 /containers/overlay-containers/$ID/userdata/hostname /etc/hostname rw,nosuid,nodev - tmpfs tmpfs rw
 512 500 0:45 /containers/overlay-containers/$ID/userdata/.containerenv /run/.containerenv rw,nosuid,nodev - tmpfs tmpfs rw
-520 500 0:35 /home/ada/.local/share/containers/storage/volumes/$ID/_data /var/lib/sluice rw,nosuid,nodev - btrfs /dev/sda3 rw
+520 500 0:35 /srv/shop/.local/share/containers/storage/volumes/$ID/_data /var/lib/sluice rw,nosuid,nodev - btrfs /dev/sda3 rw
 `
 	inPod = container + `510 500 259:1 /var/lib/kubelet/pods/7f3a/etc-hosts /etc/hosts rw,noatime - xfs /dev/nvme0n1p1 rw
 511 502 259:1 /var/lib/kubelet/pods/7f3a/containers/sluice/0c1d /dev/termination-log rw,noatime - xfs /dev/nvme0n1p1 rw
