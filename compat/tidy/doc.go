@@ -11,6 +11,7 @@
 //	sizes_test.go    functions of at most 60 statements and files of at most 340, by ratchet
 //	layout_test.go   the folders of cmd/sluice and their imports, shared mechanisms
 //	api_test.go      handler files are the rows of the request table, each with its test
+//	paths_test.go    storage reaches files through vfs.FS, never by path
 //	words_test.go    paths of one machine, hosts of registries, marks of unfinished work
 //	binary_test.go   the number of each feature's tests on the binary, by ratchet
 //	generics_test.go no methods on generic types that every importer would compile again

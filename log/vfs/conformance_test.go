@@ -20,6 +20,10 @@ func variants(t *testing.T) map[string]func(t *testing.T) (FS, string) {
 			t.Cleanup(func() { o.Close() })
 			return o, t.TempDir()
 		},
+		"pinned": func(t *testing.T) (FS, string) {
+			dir := t.TempDir()
+			return pinned(t, dir), dir
+		},
 		"memory":       func(*testing.T) (FS, string) { return rooted(Memory()) },
 		"power":        func(*testing.T) (FS, string) { return rooted(PowerLoss(1)) },
 		"inject":       func(*testing.T) (FS, string) { return rooted(Inject(Memory())) },
@@ -424,7 +428,7 @@ func TestOSFile(t *testing.T) {
 	for name, make := range variants(t) {
 		fsys, dir := make(t)
 		f := create(t, fsys, path.Join(dir, "a"), "x")
-		if got := OSFile(f) != nil; got != (name == "os") {
+		if got := OSFile(f) != nil; got != (name == "os" || name == "pinned") {
 			t.Errorf("%s: a file of the machine: %v", name, got)
 		}
 	}

@@ -12,6 +12,7 @@
 //	V3  A failed or short write leaves the bytes before it as they were.
 //	V4  A media error that repeated reads return is marked as corruption (IsUnreadable). No other error is, nor one
 //	    that a Rule injects; AddBadSector injects this one. No file is memory-mapped.
+//	V5  While OS() has a directory locked or pinned, a name below it never reaches another directory at the same path.
 //
 // This package starts no goroutine.
 package vfs

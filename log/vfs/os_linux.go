@@ -91,15 +91,6 @@ func flock(f *os.File) error {
 	return err
 }
 
-func statfs(dir string) (total, free int64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	total, free = spaceOf(&st)
-	return total, free, nil
-}
-
 // spaceOf converts blocks to bytes. Their unit is f_frsize; f_bsize is the preferred size of a transfer, which is far
 // larger on virtiofs.
 func spaceOf(st *unix.Statfs_t) (total, free int64) {

@@ -50,7 +50,7 @@ func TestSyncFSRejectsDirectoryOnTwoFileSystems(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	err = newFSHandle(dir, d).sync()
+	err = newFSHandle(OS().pins.locate(dir), d).sync()
 	if !errors.Is(err, ErrUnsupported) || checkSyncFS(d) == nil && !strings.Contains(err.Error(), `"journal"`) {
 		t.Errorf("sync = %v, want ErrUnsupported that names the journal", err)
 	}

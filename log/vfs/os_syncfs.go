@@ -3,7 +3,6 @@ package vfs
 import (
 	"fmt"
 	"os"
-	"path"
 	"sync"
 	"syscall"
 )
@@ -32,14 +31,14 @@ type fsHandle struct {
 
 // newFSHandle takes over file, which is dir or a file in it. If syncfs cannot be trusted for dir, every sync
 // returns ErrUnsupported with the reason.
-func newFSHandle(dir string, file *os.File) *fsHandle {
+func newFSHandle(dir place, file *os.File) *fsHandle {
 	h := &fsHandle{file: file}
 	err := checkSyncFS(file)
 	if err == nil {
 		err = checkOneDevice(dir, file)
 	}
 	if err != nil {
-		h.guard.err = fmt.Errorf("syncfs %s: %s: %w", dir, err.Error(), ErrUnsupported)
+		h.guard.err = fmt.Errorf("syncfs %s: %s: %w", dir.name, err.Error(), ErrUnsupported)
 	}
 	return h
 }
@@ -47,17 +46,18 @@ func newFSHandle(dir string, file *os.File) *fsHandle {
 func (h *fsHandle) sync() error { return h.guard.do(syncFS, h.file) }
 
 // checkOneDevice fails if an entry of dir is a mount point of, or a link to, a file system other than file's.
-func checkOneDevice(dir string, file *os.File) error {
-	var own, other syscall.Stat_t
-	if err := syscall.Stat(file.Name(), &own); err != nil {
+func checkOneDevice(dir place, file *os.File) error {
+	own, err := file.Stat()
+	if err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(dir)
+	entries, err := dir.readDir()
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if syscall.Stat(path.Join(dir, e.Name()), &other) == nil && other.Dev != own.Dev {
+		other, err := dir.child(e.Name()).stat()
+		if err == nil && other.Sys().(*syscall.Stat_t).Dev != own.Sys().(*syscall.Stat_t).Dev {
 			return fmt.Errorf("%q is on another file system", e.Name())
 		}
 	}
@@ -69,11 +69,15 @@ type dirLock struct {
 	fs  *OSFS
 	dir string
 	*fsHandle
+	unpin func()
 }
 
-func (o *OSFS) newDirLock(file *os.File) *dirLock {
-	dir := path.Dir(file.Name())
-	l := &dirLock{fs: o, dir: dir, fsHandle: newFSHandle(dir, file)}
+func (o *OSFS) newDirLock(p *pin, file *os.File) *dirLock {
+	dir := p.name
+	at := o.pins.locate(dir)
+	defer at.release()
+
+	l := &dirLock{fs: o, dir: dir, fsHandle: newFSHandle(at, file), unpin: sync.OnceFunc(func() { o.pins.release(p) })}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.mu.locks == nil {
@@ -92,6 +96,7 @@ func (l *dirLock) Close() error {
 		delete(l.fs.mu.locks, l.dir)
 	}
 	l.fs.mu.Unlock()
+	l.unpin()
 	// Closing is not enough while a forked child still has a copy of the descriptor.
 	_ = syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN)
 	return l.file.Close()

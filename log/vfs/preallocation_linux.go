@@ -3,6 +3,9 @@ package vfs
 import "golang.org/x/sys/unix"
 
 func (f *osFile) StopPreallocation() error {
+	if err := f.halt.err(); err != nil {
+		return err
+	}
 	var st unix.Statfs_t
 	err := control(f.f, "fstatfs", func(fd int) error { return unix.Fstatfs(fd, &st) })
 	if err != nil || uint32(st.Type) != unix.XFS_SUPER_MAGIC {

@@ -29,7 +29,12 @@ func HasReserved(f File) bool {
 	return ok && st.Blocks*512 > info.Size()+allocationSlack
 }
 
-func (f *osFile) Reserve(off, n int64) error { return reserve(f.f, off, n) }
+func (f *osFile) Reserve(off, n int64) error {
+	if err := f.halt.err(); err != nil {
+		return err
+	}
+	return reserve(f.f, off, n)
+}
 
 func (f *memFile) Reserve(_, _ int64) error {
 	if err := f.enter("reserve", false, f.write); err != nil {

@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -158,11 +159,17 @@ func (p *Pair) Unlinked() bool {
 	for _, name := range slices.Sorted(maps.Keys(p.files)) {
 		before := p.files[name]
 		now, err := p.o.FS.Stat(name)
-		hasIdentity := os.SameFile(before, before) // a simulated file has none
-		replaced := err == nil && hasIdentity && !os.SameFile(before, now)
+		replaced := err == nil && differ(before, now)
 		unlinked = unlinked || replaced || errors.Is(err, fs.ErrNotExist)
 	}
 	return unlinked
+}
+
+// differ reports whether two files are known to be distinct. A simulated file has no identity.
+func differ(a, b fs.FileInfo) bool {
+	first, knowsFirst := a.Sys().(*syscall.Stat_t)
+	second, knowsSecond := b.Sys().(*syscall.Stat_t)
+	return knowsFirst && knowsSecond && (first.Dev != second.Dev || first.Ino != second.Ino)
 }
 
 func (p *Pair) emptyFiles() error {
