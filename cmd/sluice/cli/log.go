@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -30,13 +31,13 @@ const lockName = "LOCK"
 
 // claim keeps brokers out of the data directory that path is, or lies in, until the closer is
 // closed. A directory without a lock is not in use by a broker of ours.
-func claim(path string) (io.Closer, error) {
+func claim(fsys vfs.FS, path string) (io.Closer, error) {
 	for _, dir := range []string{path, filepath.Dir(path), filepath.Dir(filepath.Dir(path))} {
 		name := filepath.Join(dir, lockName)
-		if st, err := os.Stat(name); err != nil || !st.Mode().IsRegular() {
+		if st, err := fsys.Stat(name); err != nil || !st.Mode().IsRegular() {
 			continue
 		}
-		lock, err := vfs.OS().Lock(name)
+		lock, err := fsys.Lock(name)
 		if errors.Is(err, vfs.ErrLocked) {
 			return nil, failf(exitConflict, "%s is in use by a broker; stop the broker first", dir)
 		}
@@ -46,6 +47,14 @@ func claim(path string) (io.Closer, error) {
 		return lock, nil
 	}
 	return io.NopCloser(nil), nil
+}
+
+// dataFS returns the file system through which an offline command changes an open data directory.
+func (e *env) dataFS(d *datadir.Dir) vfs.FS {
+	if wrap := e.surroundings.WrapFS; wrap != nil {
+		return wrap(d.FS)
+	}
+	return d.FS
 }
 
 // present wants a path that is there.

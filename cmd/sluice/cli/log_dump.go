@@ -43,7 +43,7 @@ func (e *env) logDump(path string, o store.DumpOptions, live bool) error {
 	}
 	var fsys vfs.FS = vfs.OS()
 	if !live {
-		lock, err := claim(path)
+		lock, err := claim(fsys, path)
 		if err != nil {
 			return err
 		}

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kraft"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -51,9 +53,21 @@ func (e *env) logImport(dir, form string, yes, dryRun bool) error {
 	if err := present(dir); err != nil {
 		return err
 	}
+	if dryRun {
+		e.warnOfOwner(dir)
+	} else if warning, refusal := datadir.CheckRoot(dir); refusal != nil {
+		return refusal
+	} else if warning != nil {
+		e.warnOfOwner(dir)
+	}
+	d, err := datadir.Open(dir)
+	if err != nil {
+		return failf(exitFailed, "cannot import %s (nothing was changed): %v", dir, err)
+	}
+	defer d.Close()
+
 	verifying := e.startProgress("verifying", "partition", false)
-	e.warnOfOwner(dir)
-	plan, err := kraft.Prepare(store.Options{FS: vfs.OS(), Dir: dir, Clock: clock.System}, func(done, total int) {
+	plan, err := kraft.Prepare(store.Options{FS: e.dataFS(d), Dir: dir, Clock: clock.System}, func(done, total int) {
 		verifying.done.Store(int64(done))
 		verifying.total.Store(int64(total))
 	})
@@ -79,7 +93,7 @@ func (e *env) logImport(dir, form string, yes, dryRun bool) error {
 		importing := e.startProgress("importing", "partition", false)
 		err := plan.Apply()
 		importing.stop()
-		if err != nil {
+		if err = cmp.Or(d.Check(), err); err != nil {
 			return failf(exitFailed, "the import of %s is incomplete; fix the cause and run the command again: %v", dir, err)
 		}
 		outcome = "imported"

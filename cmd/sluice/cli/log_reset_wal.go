@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -35,17 +36,23 @@ func (e *env) logResetWAL(dir string, yes bool) error {
 	if err := datadir.CheckOwner(dir); err != nil {
 		return err
 	}
-	lock, err := claim(dir)
+	d, err := datadir.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	lock, err := claim(d.FS, dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	return (&store.Options{FS: datadir.FS(dir), Dir: dir}).ResetWAL(func(lossy bool) error {
+	err = (&store.Options{FS: datadir.FS(e.dataFS(d), dir), Dir: dir}).ResetWAL(func(lossy bool) error {
 		effect := ": the broker stopped cleanly, so no record is lost"
 		if lossy {
 			effect = ": the broker did not stop cleanly, so acknowledged records may be lost"
 		}
 		_, err := e.confirm("give up the write-ahead log of", []string{dir + effect}, yes, false)
-		return err
+		return cmp.Or(err, d.Check())
 	})
+	return cmp.Or(d.Check(), err)
 }

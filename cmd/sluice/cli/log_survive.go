@@ -73,17 +73,23 @@ func (e *env) logSurvive(dir string, yes bool) error {
 	if at < 1 || err != nil {
 		return failf(exitUsage, "%s is not a partition directory", dir)
 	}
-	lock, err := claim(dir)
+	data = filepath.Clean(data)
+	d, err := datadir.Open(data)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	lock, err := claim(d.FS, dir)
 	if err != nil {
 		return err
 	}
 	if err := lock.Close(); err != nil { // the store takes it itself
 		return err
 	}
-	data = filepath.Clean(data)
 	e.warnOfOwner(data)
+	fsys := datadir.FS(e.dataFS(d), data)
 	log := slog.New(slog.NewTextHandler(e.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	s, err := store.Open(store.Options{FS: datadir.FS(data), Dir: data, Logger: log, Manual: true, KeepOutage: true, KeepWALDir: true})
+	s, err := store.Open(store.Options{FS: fsys, Dir: data, Logger: log, Manual: true, KeepOutage: true, KeepWALDir: true})
 	if err != nil {
 		return err
 	}
@@ -95,19 +101,25 @@ func (e *env) logSurvive(dir string, yes bool) error {
 	}
 	if len(left.Others) == 0 {
 		e.say("this replica is already the only voter of %s", tp)
-		return nil
+		return d.Check()
 	}
 	what := fmt.Sprintf("%s: replica %d becomes the only voter, removing %v; any records at or after offset %d are lost",
 		tp, left.Replica, left.Others, left.End)
 	if ok, err := e.confirm("force a quorum for", []string{what}, yes, false); !ok {
 		return err
 	}
+	if err := d.Check(); err != nil { // The prompt may have waited for long.
+		return err
+	}
 	if tp.Topic == meta.ClusterMetadata {
-		if err := quorum.MarkMetadataLoss(datadir.FS(data), data); err != nil {
+		if err := quorum.MarkMetadataLoss(fsys, data); err != nil {
 			return err
 		}
 	}
 	if _, err := s.Survive(tp, true); err != nil {
+		return err
+	}
+	if err := d.Check(); err != nil {
 		return err
 	}
 	log.Warn("forced a quorum; acknowledged records may be lost", "partition", tp.String(), "replica", left.Replica,

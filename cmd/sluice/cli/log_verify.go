@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"path/filepath"
 	"strconv"
 
@@ -44,15 +45,16 @@ func (e *env) logVerify(dir, form string) error {
 	if err := present(dir); err != nil {
 		return err
 	}
-	lock, err := claim(dir)
+	fsys := vfs.OS()
+	lock, err := claim(fsys, dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
 	line := e.startProgress("verifying", "", false)
-	found, err := store.Verify(vfs.OS(), dir)
+	found, err := store.Verify(fsys, dir)
 	line.stop()
-	if err != nil {
+	if err = cmp.Or(fsys.CheckPin(dir), err); err != nil {
 		return err
 	}
 	if len(found) == 0 {

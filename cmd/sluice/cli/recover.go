@@ -30,6 +30,7 @@ type recovery struct {
 	overrides                     []string
 	withoutBucket                 bool
 
+	opened  []*datadir.Dir
 	dirs    []*unclean.Directory
 	surveys []*unclean.Survey
 	bucket  bucket.Store // nil unless a partition is tiered and the settings name a store
@@ -59,6 +60,9 @@ then run the command on each machine with the surveys of the others. See "sluice
 					err = errors.Join(err, closeErr)
 				}
 			}
+			for _, d := range r.opened {
+				d.Close()
+			}
 			return err
 		},
 	}
@@ -84,6 +88,9 @@ func (r *recovery) run(args []string) error {
 		if err := r.load(filepath.Clean(name)); err != nil {
 			return err
 		}
+	}
+	if err := r.checkPaths(); err != nil {
+		return err
 	}
 	if len(r.dirs) == 0 && !r.dryRun {
 		return usagef("name a data directory, or pass --dry-run to see the plan for these surveys")
@@ -147,8 +154,13 @@ func (r *recovery) load(name string) error {
 		if err := datadir.CheckOwner(name); err != nil {
 			return failf(exitFailed, "%w", err)
 		}
+		opened, err := datadir.Open(name)
+		if err != nil {
+			return err
+		}
+		r.opened = append(r.opened, opened)
 		r.say("verifying %s", name)
-		d, err := unclean.Open(datadir.FS(name), name)
+		d, err := unclean.Open(datadir.FS(r.dataFS(opened), name), name)
 		if errors.Is(err, vfs.ErrLocked) {
 			return failf(exitConflict, "%s is in use by a broker, or is named twice; stop the broker first", name)
 		}
@@ -166,6 +178,16 @@ func (r *recovery) load(name string) error {
 		return usagef("%s: %w", name, err)
 	}
 	r.surveys = append(r.surveys, s)
+	return nil
+}
+
+// checkPaths fails if a path no longer leads to the data directory that was surveyed.
+func (r *recovery) checkPaths() error {
+	for _, d := range r.opened {
+		if err := d.Check(); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -198,10 +220,14 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 		if ok, err := r.confirm("recover", what, r.yes, false); !ok {
 			return err
 		}
+		if err := r.checkPaths(); err != nil { // The prompt may have waited for long.
+			return err
+		}
 		if err := plan.Download(r.ctx, r.bucket, r.dirs); err != nil {
 			return err
 		}
-		if err := plan.Apply(r.dirs, time.Now()); err != nil {
+		err := plan.Apply(r.dirs, time.Now())
+		if err = cmp.Or(r.checkPaths(), err); err != nil {
 			return fmt.Errorf("%w; run the command again before starting any broker", err)
 		}
 		if len(r.surveys) > len(r.dirs) {

@@ -16,7 +16,7 @@ import (
 type Surroundings struct {
 	// Machine is that of a broker. Other commands use only its network.
 	node.Machine
-	// WrapFS wraps the file system of a broker's data directory.
+	// WrapFS wraps the file system of a data directory, for a broker and for the offline commands that change one.
 	WrapFS func(vfs.FS) vfs.FS
 	// Hangups replaces SIGHUP. If it is set, a broker leaves the signals and the timer slack of the process alone.
 	Hangups <-chan os.Signal

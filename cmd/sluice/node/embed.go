@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // Machine is what a broker uses besides its data directory. A zero field means the real one.
@@ -38,6 +39,7 @@ func (o *Options) setDefaults() (err error) {
 		}
 	}
 	if o.fs == nil {
+		o.machineFS = vfs.OS()
 		o.fs = dataFS(*o)
 	}
 	if o.WrapFS != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/url"
@@ -40,7 +39,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Version is what the build calls itself, for metrics.
 	Version string
-	// OnFailed is told when the data directory can take no more writes: the process must end.
+	// OnFailed is told when the data directory can take no more writes: the process must end. That includes a path of
+	// Dir or sluice.wal.dir that has come to lead to another directory.
 	OnFailed func(error)
 	// Reread, if set, reads Static from its sources again, so that health can report a change with which a restart would fail.
 	Reread func() (*config.Static, error)
@@ -51,7 +51,8 @@ type Options struct {
 	// Machine lets a test replace the broker's other surroundings.
 	Machine Machine
 
-	fs vfs.FS // nil: the machine's
+	fs        vfs.FS    // nil: the machine's
+	machineFS *vfs.OSFS // beneath fs; nil if a test has set that
 }
 
 // Node is one running broker.
@@ -64,6 +65,7 @@ type Node struct {
 	authn  *authn.Service
 	logins loginProviders
 	bucket objectStore
+	dirs   *directories
 
 	// Shortcuts into parts.
 	store      *store.Store
@@ -116,14 +118,20 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	o.Logger, levels = loggers.Wrap(o.Logger)
 	n := &Node{o: o, levels: levels, config: config.NewResolver(o.Static), ended: make(chan struct{})}
 	n.keys = newKeyring(n.config, o.Logger)
+	ctx, abort := context.WithCancel(ctx)
+	n.dirs = newDirectories(o, n.config.Broker().WALDir, abort)
+	n.o.OnFailed = n.dirs.failed
 	n.enter(admin.Starting, "data directory", "being opened")
 	if err := n.start(ctx); err != nil {
-		return nil, errors.Join(err, n.Stop(context.Background()))
+		return nil, n.dirs.explain(errors.Join(err, n.Stop(context.Background())))
 	}
 	return n, nil
 }
 
 func (n *Node) start(ctx context.Context) error {
+	if err := n.dirs.admit(); err != nil {
+		return err
+	}
 	if err := n.declared.load(&n.o); err != nil {
 		return err
 	}
@@ -144,8 +152,8 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	fsys := n.o.fs
-	if err := fsys.MkdirAll(n.o.Dir, 0o755); err != nil {
-		return fmt.Errorf("create the data directory: %w", err)
+	if err := n.dirs.open(); err != nil {
+		return err
 	}
 	if err := quorum.Check(fsys, n.o.Dir, n.o.Static); err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 // dataFS returns the machine's file system with the modes for the data directory.
 func dataFS(o Options) vfs.FS {
 	if o.Static.Get("sluice.data.world.readable") == "true" {
-		return vfs.OS()
+		return o.machineFS
 	}
 	for _, dir := range []string{o.Dir, o.Static.Get("sluice.wal.dir")} {
 		if datadir.Public(dir) && datadir.WorldReadable(dir) && (authn.Required(o.Static) || o.Static.Authorization().Enabled) {
@@ -17,5 +17,5 @@ func dataFS(o Options) vfs.FS {
 				"chmod -R o-rwx on it, or set sluice.data.world.readable=true", "dir", dir)
 		}
 	}
-	return datadir.FS(o.Dir)
+	return datadir.FS(o.machineFS, o.Dir)
 }

@@ -97,6 +97,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 	} else if n.cluster != nil {
 		errs = append(errs, n.cluster.tcp.Close())
 	}
+	step("the data directory")
+	errs = []error{n.dirs.close(errors.Join(errs...))}
 	n.keys.close()
 	n.bucket.close()
 	step("the HTTP listener")

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
 	"github.com/sluicelog/sluice/log/store"
 )
@@ -11,6 +13,9 @@ import (
 // checkWALDir is the part of Check for sluice.wal.dir. The broker may be running, and can then stop cleanly before the
 // log moves.
 func checkWALDir(dataDir, dir string, log *slog.Logger) error {
+	if problem := errors.Join(datadir.CheckMounts(dataDir, dir)); problem != nil { // The mount may come before the start.
+		log.Warn(problem.Error())
+	}
 	untilStop, err := (&store.Options{Dir: dataDir, WALDir: dir}).CheckWALDir()
 	if untilStop {
 		log.Warn("sluice.wal.dir has changed, so the broker starts only after a clean stop with the previous value")

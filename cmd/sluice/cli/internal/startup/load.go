@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -154,20 +155,43 @@ func (r *reading) literal(configuredDir string) (Result, bool) {
 
 // Mark creates MarkerFile in a directory that no broker has used yet. It must run before the broker creates its files.
 func Mark(dir string, worldReadable bool) error {
-	if hasData(dir) || exists(dir, "meta.properties") || exists(dir, MarkerFile) {
+	if isUsed(vfs.OS(), dir) {
 		return nil
 	}
-	fsys, mode := vfs.OS(), os.FileMode(0o750)
+	_, wrongUser := datadir.CheckRoot(dir) // The broker logs the warnings.
+	_, unmounted := datadir.CheckMounts(dir, "")
+	if err := errors.Join(wrongUser, unmounted); err != nil {
+		return err
+	}
+
+	mode := os.FileMode(0o750)
 	if worldReadable {
 		mode = 0o755
 	}
-	if err := fsys.MkdirAll(dir, mode); err != nil {
+	if err := vfs.OS().MkdirAll(dir, mode); err != nil {
 		return fmt.Errorf("create the data directory: %w", err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, MarkerFile), nil, mode&0o666); err != nil {
+	d, err := datadir.Open(dir)
+	if err != nil {
 		return err
 	}
-	return fsys.SyncDir(dir)
+	defer d.Close()
+	if isUsed(d.FS, dir) { // A volume was mounted meanwhile.
+		return nil
+	}
+
+	f, err := d.FS.OpenFile(filepath.Join(dir, MarkerFile), os.O_WRONLY|os.O_CREATE, mode&0o666)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), d.FS.SyncDir(dir))
+}
+
+func isUsed(fsys vfs.FS, dir string) bool {
+	return slices.ContainsFunc([]string{"sluice.format", "meta.properties", MarkerFile}, func(name string) bool {
+		_, err := fsys.Stat(filepath.Join(dir, name))
+		return err == nil
+	})
 }
 
 func hasData(dir string) bool { return exists(dir, "sluice.format") }

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
+)
+
+// withOwnMounts runs a test again in a process that has a mount namespace of its own.
+func withOwnMounts(t *testing.T, body func(t *testing.T)) {
+	const inside = "SLUICE_TEST_OWN_MOUNTS"
+	if os.Getenv(inside) != "" {
+		body(t)
+		return
+	}
+
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), inside+"=1")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS} // Go also makes all mounts private.
+	out, err := cmd.CombinedOutput()
+	if errors.Is(err, syscall.EPERM) {
+		isolate.SkipUnlessRequired(t, "a mount namespace needs root")
+	}
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
+
+func bindMount(source, point string) error {
+	return syscall.Mount(source, point, "", syscall.MS_BIND, "")
+}
+func unmount(point string) error { return syscall.Unmount(point, syscall.MNT_DETACH) }
+
+func TestMountedDirectories(t *testing.T) {
+	withOwnMounts(t, func(t *testing.T) {
+		testDisplacements(t, []displacement{{
+			name:     "mounted over",
+			arrange:  moveIn,
+			displace: func(path, _, other string) error { return bindMount(other, path) },
+			restore:  func(path, own, _ string) error { return errors.Join(unmount(path), os.Rename(path, own)) },
+		}, {
+			name:     "unmounted",
+			arrange:  func(path, own, other string) error { return errors.Join(os.Rename(other, path), bindMount(own, path)) },
+			displace: func(path, _, _ string) error { return unmount(path) },
+			restore:  func(path, _, other string) error { return os.Rename(path, other) },
+		}})
+	})
+}
+
+func TestStartWaitsForListedMounts(t *testing.T) {
+	withOwnMounts(t, func(t *testing.T) {
+		s := newStage(t, "data", "data", "log")
+		fstab := s.dir + "/etc/fstab"
+		s.must(os.Mkdir(s.dir+"/etc", 0o700))
+		s.must(os.WriteFile(fstab, []byte("/dev/a "+s.dirs[0]+" xfs nofail\n/dev/b "+s.dirs[1]+" xfs nofail\n"), 0o600))
+		s.must(bindMount(s.dir+"/etc", "/etc"), syscall.Mount("tmpfs", "/run", "tmpfs", 0, ""), os.MkdirAll("/run/systemd/system", 0o700))
+		s.reset(true)
+
+		refuses := func(dir string) {
+			t.Helper()
+			r := s.launch(noHook, s.serveArgs()...)
+			if code := r.wait(); code != exitFailed || !strings.Contains(r.errOut.String(), dir) || len(s.describe(dir)) != 1 {
+				t.Fatalf("exit %d, and %s has %v\n%s", code, dir, s.describe(dir), r.errOut.String())
+			}
+		}
+		for _, dir := range s.dirs {
+			s.must(bindMount(dir, dir)) // as ReadWritePaths does
+			refuses(dir)
+			s.must(bindMount(dir+".image", dir))
+		}
+
+		r := s.launch(noHook, s.serveArgs()...)
+		acknowledged := s.produce(r, "before", 1)
+		for _, dir := range s.dirs {
+			s.must(bindMount(dir, dir)) // It still leads to the same directory.
+		}
+		if acknowledged = append(acknowledged, s.produce(r, "after", 1)...); r.stop() != 0 || len(acknowledged) != 2 {
+			t.Fatalf("acknowledged %v\n%s", acknowledged, r.errOut.String())
+		}
+		s.holds("the volumes", append(s.stored, acknowledged...))
+		for _, dir := range s.dirs {
+			s.must(unmount(dir), unmount(dir), unmount(dir))
+		}
+	})
+}
+
+func TestRootLeavesAnotherUsersDirectoryAlone(t *testing.T) {
+	if os.Geteuid() != 0 {
+		isolate.SkipUnlessRequired(t, "changing an owner needs root")
+	}
+	s := newStage(t, "data", "data")
+	s.reset(false)
+	before := s.describe(s.target)
+	for name := range before {
+		s.must(os.Chown(name, 54321, 54321))
+	}
+
+	for _, args := range [][]string{s.serveArgs(), {"log", "import", s.target, "--yes"}} {
+		if r := s.run("", args...); r.code != exitFailed || !strings.Contains(r.errOut, "sudo -u '#54321'") {
+			t.Errorf("%v: exit %d\n%s", args, r.code, r.errOut)
+		}
+	}
+	if after := s.describe(s.target); len(after) != len(before) {
+		t.Errorf("%d entries became %d", len(before), len(after))
+	}
+}

@@ -1,0 +1,151 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// pathCheckInterval is that of the store's tick, so that an idle broker wakes no more often.
+const pathCheckInterval = time.Second
+
+const seeDisplaced = `see "sluice docs operate/troubleshoot"`
+
+// directories keeps the data directory open from before the first write until after the last, and ends the broker when its
+// path or that of sluice.wal.dir leads elsewhere.
+type directories struct {
+	o        Options
+	walDir   string
+	abort    context.CancelFunc // of a start that is still waiting
+	tasks    *task.Group
+	pin      io.Closer // nil until open, and on a simulated file system
+	openedAt time.Time
+	failure  atomic.Pointer[error]
+}
+
+func newDirectories(o Options, walDir string, abort context.CancelFunc) *directories {
+	return &directories{o: o, walDir: walDir, abort: abort, tasks: task.NewGroup(o.Machine.clock(), nil)}
+}
+
+// admit applies the rules that must precede any write.
+func (d *directories) admit() error {
+	ownerWarning, wrongUser := datadir.CheckRoot(d.o.Dir)
+	mountWarning, unmounted := datadir.CheckMounts(d.o.Dir, d.walDir)
+	for _, warning := range []error{ownerWarning, mountWarning} {
+		if warning != nil {
+			d.o.Logger.Warn(warning.Error())
+		}
+	}
+	return errors.Join(wrongUser, unmounted)
+}
+
+// open creates the data directory if it is missing. The store's lock opens sluice.wal.dir.
+func (d *directories) open() error {
+	if err := d.o.fs.MkdirAll(d.o.Dir, 0o755); err != nil {
+		return fmt.Errorf("create the data directory: %w", err)
+	}
+	if d.o.machineFS == nil {
+		return nil
+	}
+
+	pin, err := d.o.machineFS.Pin(d.o.Dir)
+	if errors.Is(err, fs.ErrNotExist) && d.o.WrapFS != nil { // The wrapper keeps the files elsewhere.
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("open the data directory: %w", err)
+	}
+	d.pin = pin
+	d.openedAt = d.o.Machine.clock().Now()
+
+	d.tasks.Loop(func(context.Context) time.Duration {
+		if d.checkData() != nil || d.checkWAL() != nil {
+			return task.Idle
+		}
+		return clock.UntilTick(d.o.Machine.clock().Now(), pathCheckInterval)
+	})(0)
+	return nil
+}
+
+// checkData leaves the file system refusing all writes if it fails.
+func (d *directories) checkData() error {
+	err := d.o.machineFS.CheckPin(d.o.Dir)
+	if err == nil {
+		return nil
+	}
+	return d.fail(fmt.Errorf("data directory %w; the broker stops without writing to that path, which may lack the records "+
+		"acknowledged since %s; %s", err, d.openedAt.UTC().Format(time.RFC3339), seeDisplaced))
+}
+
+// checkWAL lets the broker stop cleanly, because the displaced log may have the only copy of some records. The store itself
+// handles a log whose files were deleted.
+func (d *directories) checkWAL() error {
+	if d.walDir == "" {
+		return nil
+	}
+	displaced, ok := errors.AsType[*vfs.DisplacedError](d.o.machineFS.CheckPin(d.walDir))
+	if !ok || displaced.Deleted {
+		return nil
+	}
+	if err := d.checkData(); err != nil { // CheckPin returns this error for any name.
+		return err
+	}
+	return d.fail(fmt.Errorf("sluice.wal.dir %w; the broker stops cleanly without writing to that path, after which "+
+		"the data directory has all records; %s", displaced, seeDisplaced))
+}
+
+// fail reports the first failure, and logs a later one.
+func (d *directories) fail(err error) error {
+	previous := d.failure.Swap(&err)
+	if previous == nil || (*previous).Error() != err.Error() {
+		d.o.Logger.Error(err.Error())
+	}
+	if previous == nil {
+		d.abort()
+		if d.o.OnFailed != nil {
+			d.o.OnFailed(err)
+		}
+	}
+	return err
+}
+
+// failed takes the place of Options.OnFailed, because a refused write can precede the next check.
+func (d *directories) failed(err error) {
+	if _, refused := errors.AsType[*vfs.DisplacedError](err); refused && d.checkData() != nil {
+		return
+	}
+	if d.o.OnFailed != nil {
+		d.o.OnFailed(err)
+	}
+}
+
+// explain returns the cause of a failed start.
+func (d *directories) explain(err error) error {
+	if failure := d.failure.Load(); failure != nil {
+		return *failure
+	}
+	return datadir.ExplainDenial(err, d.o.Dir, d.walDir)
+}
+
+// close follows the last write. If the data directory is displaced, its error replaces that of the parts, which repeats it.
+func (d *directories) close(partsErr error) error {
+	d.tasks.Close()
+	defer d.abort()
+	if d.pin == nil {
+		return partsErr
+	}
+
+	defer d.pin.Close()
+	if d.checkData() != nil {
+		return errors.New("the stop was not clean, because the path of the data directory leads elsewhere")
+	}
+	return partsErr
+}
