@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"unicode/utf8"
 
@@ -89,6 +90,11 @@ func (t *TCP) Call(ctx context.Context, to kafkaproto.NodeID, method uint16, bod
 // founders find each other. It proves the secret or certificate as any connection does; the other
 // side's Handler hears of it as from NoNode.
 func (t *TCP) CallAddr(ctx context.Context, addr string, method uint16, body []byte) ([]byte, error) {
+	return t.CallAt(ctx, t.currentAddress(addr), netip.Addr{}, method, body)
+}
+
+// CallAt is CallAddr for one of the IP addresses that Lookup has returned for addr. The zero address means any of them.
+func (t *TCP) CallAt(ctx context.Context, addr string, ip netip.Addr, method uint16, body []byte) ([]byte, error) {
 	if len(body) > MaxCall {
 		return nil, fmt.Errorf("transport: a call of %d bytes, more than %d", len(body), MaxCall)
 	}
@@ -103,8 +109,7 @@ func (t *TCP) CallAddr(ctx context.Context, addr string, method uint16, body []b
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
-	addr = t.currentAddress(addr)
-	conn, w, err := t.connect(ctx, addr, roleJoin, NoNode)
+	conn, w, err := t.connect(ctx, &target{addr: addr, ip: ip}, roleJoin, NoNode)
 	if err != nil {
 		t.reportRejection(addr, err)
 		return nil, fmt.Errorf("%s: %w: %w", addr, ErrUnreachable, err)

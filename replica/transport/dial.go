@@ -96,8 +96,8 @@ func (t *TCP) reportRejection(addr string, err error) {
 			"SASL credentials, and the certificates; to change them in a running cluster, see `sluice docs security/tls`"
 		closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 		if closed && !why.unauthenticated() && !untrusted { // From here, a single node looks like a peer that differs in its use of TLS.
-			msg += "; that broker closed the connection, and its log says why; " +
-				"only if it runs as a single node, restart it with its own peer address in sluice.seeds"
+			msg = "another broker closed the connection during the handshake, and its log says why; if it runs as a single node, " +
+				"restart it with its own peer address in sluice.seeds; otherwise compare the use of TLS and the cluster and security settings"
 		}
 		t.opt.Logger.Warn(msg, "addr", addr, "error", err)
 	}

@@ -33,6 +33,8 @@
 //	    taken for it.
 //	W7  The handshake version is the highest feature level that a broker supports. A broker below the
 //	    finalized level (Peer.Level) can only ask to join.
+//	W8  All connections to a peer go to the IP address of its control connection. If a name leads to another
+//	    process, its other addresses are tried.
 //
 // Goroutines, all owned by TCP, whose Close stops them and waits: one that accepts; per peer and
 // connection one that dials and writes and one that reads answers; per accepted connection one that

@@ -230,7 +230,7 @@ func (l *link) wanted() context.Context {
 // attempt dials, and serves the connection until it ends.
 func (l *link) attempt(session context.Context) {
 	t := l.p.t
-	conn, w, err := t.connect(session, l.p.address(), l.role, l.p.id)
+	conn, w, err := l.p.connect(session, l.role)
 	if err != nil {
 		l.failed(err)
 		return

@@ -78,7 +78,7 @@ func (t *TCP) nodeAt(seed string) kafkaproto.NodeID {
 
 func (t *TCP) probe(seed string) {
 	node := NoNode
-	if conn, w, err := t.connect(t.ctx, seed, roleJoin, NoNode); err != nil {
+	if conn, w, err := t.connect(t.ctx, &target{addr: seed}, roleJoin, NoNode); err != nil {
 		t.reportRejection(seed, err)
 	} else {
 		node = w.Node

@@ -28,6 +28,8 @@ type peer struct {
 	kick   chan struct{} // the peer was heard of: dial now
 
 	seed atomic.Pointer[string] // the entry of Options.Seeds to dial instead of Addr, or nil
+	// reached is where the last control connection led. It is set before the session.
+	reached atomic.Pointer[target]
 
 	running atomic.Int32 // links that have not ended
 

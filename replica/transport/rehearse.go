@@ -20,7 +20,7 @@ func (t *TCP) Rehearse(ctx context.Context, o Options, node kafkaproto.NodeID, a
 	restarted.mu.cluster, restarted.mu.node = own.cluster, own.node
 	for range 2 { // A node that stops also closes a connection without a response.
 		var conn net.Conn
-		if conn, _, err = restarted.connect(ctx, addr, roleJoin, node); err == nil {
+		if conn, _, err = restarted.connect(ctx, &target{addr: addr}, roleJoin, node); err == nil {
 			_ = conn.Close()
 			return nil
 		}

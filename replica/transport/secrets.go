@@ -60,12 +60,13 @@ func (e mismatchError) Unwrap() error { return e.error }
 
 // connect opens an authenticated connection. If the other node rejects a credential, it dials again with the next one.
 // After any other failure the node may be restarting with new settings, so the next call begins with the preferred one.
-func (t *TCP) connect(ctx context.Context, addr string, r role, to kafkaproto.NodeID) (net.Conn, welcome, error) {
+func (t *TCP) connect(ctx context.Context, at *target, r role, to kafkaproto.NodeID) (net.Conn, welcome, error) {
+	addr := at.addr
 	all, last := t.opt.credentials(), t.secrets.of(addr)
 	var failures error
 	for n := range all {
 		index := (last.accepted + n) % len(all)
-		conn, w, err := t.connectWith(ctx, addr, r, to, all[index])
+		conn, w, err := t.connectWith(ctx, at, r, to, all[index])
 		if err == nil {
 			t.secrets.remember(addr, dialHistory{accepted: index})
 			return conn, w, nil
@@ -84,18 +85,19 @@ func (t *TCP) connect(ctx context.Context, addr string, r role, to kafkaproto.No
 }
 
 // connectWith dials and shakes hands, within dialTime after the lookup of the name.
-func (t *TCP) connectWith(parent context.Context, addr string, r role, to kafkaproto.NodeID, c credential) (net.Conn, welcome, error) {
+func (t *TCP) connectWith(parent context.Context, at *target, r role, to kafkaproto.NodeID, c credential) (net.Conn, welcome, error) {
 	ctx, cancel := network.WithTimeout(parent, t.opt.Clock, dialTime)
 	defer cancel()
-	raw, err := t.dial(ctx, addr, r, c.security)
+	raw, err := t.dial(ctx, at.socket(), r, c.security)
 	if err != nil {
 		return nil, welcome{}, err
 	}
+	at.reached(raw)
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	p := t.party()
 	p.secret = c.secret
 	var w welcome
-	conn, err := c.security.secureDial(ctx, raw, addr, to, &p)
+	conn, err := c.security.secureDial(ctx, raw, at.addr, to, &p)
 	if err == nil {
 		w, err = p.dial(conn, r, to)
 		t.raiseIncarnation(p.incarnation, w, err)
@@ -107,7 +109,7 @@ func (t *TCP) connectWith(parent context.Context, addr string, r role, to kafkap
 		return conn, w, nil
 	}
 	_ = conn.Close()
-	err = fmt.Errorf("handshake with %s: %w", addr, err)
+	err = fmt.Errorf("handshake with %s: %w", at.addr, err)
 	if why, refused := errors.AsType[refusal](err); ctx.Err() == nil && (!refused || why.unauthenticated()) {
 		err = mismatchError{err}
 	}
