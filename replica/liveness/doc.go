@@ -21,6 +21,8 @@
 // disk has ended no sync for 5 s, while those of a majority answer; when it comes back as another incarnation;
 // when it is no member.
 //
+// Presence tells whether a peer's process still runs, up or not. It also counts the heartbeats of a peer that cannot be dialled.
+//
 // # Failed links
 //
 // From feature level 6, a broker that has not heard a peer for 500 ms reports that in its beats to the peer. Both ends

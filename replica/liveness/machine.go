@@ -70,6 +70,7 @@ type peer struct {
 	stallKnown  bool // its stall was reported since it was last up
 	settled     bool // sent a whole digest or was found down: clients need not wait for it
 	heard       time.Time
+	arrived     time.Time // of the last frame, even if it did not count
 	clock       peerClock
 	roundTrip   roundTrip
 	link

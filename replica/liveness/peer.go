@@ -56,6 +56,7 @@ func (m *Machine) Refused(now time.Time, node kafkaproto.NodeID) {
 	}
 	p.settled = true
 	if p.up {
+		p.arrived = time.Time{}
 		m.down(now, p, Refused)
 	}
 	m.after(now)
@@ -65,6 +66,9 @@ func (m *Machine) Refused(now time.Time, node kafkaproto.NodeID) {
 // means that nothing of it counted, and that its connection is to be closed.
 func (m *Machine) Receive(now time.Time, from kafkaproto.NodeID, body []byte) error {
 	p := m.peers[from]
+	if p != nil {
+		p.arrived = now
+	}
 	if p == nil || !p.member || !p.connected {
 		m.counters.Stray++
 		return nil

@@ -70,6 +70,8 @@ type Member struct {
 		timer   clock.Timer
 		closed  bool
 		relayed []relayedPeer // not logged yet
+
+		noQuorum quorumWarning
 	}
 	tasks   *task.Group
 	probing atomic.Bool // a sync of the probe file is under way
@@ -203,10 +205,10 @@ func (m *Member) handOn(out *liveness.Output) {
 		m.log.Info("transferring the controller to a broker without a failed link", "node", t.To)
 		m.engine.Transfer(t.Group, t.To)
 	}
-	switch out.Quorum {
-	case liveness.QuorumLost:
+	if m.mu.noQuorum.due(out, m.o.Clock.Steady()) {
 		m.log.Warn("cannot reach a majority of the brokers; partitions may be unavailable; check the brokers and the network")
-	case liveness.QuorumBack:
+	}
+	if out.Quorum == liveness.QuorumBack {
 		m.log.Info("a majority of the brokers can be reached")
 	}
 	switch out.Disk {
@@ -300,6 +302,13 @@ func (m *Member) Alive(n kafkaproto.NodeID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.mu.machine.Alive(n)
+}
+
+// Presence returns the evidence that a broker's process still runs.
+func (m *Member) Presence(n kafkaproto.NodeID) liveness.Presence {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.machine.Presence(m.o.Clock.Now(), n)
 }
 
 // Direct reports whether the link to a peer has just worked in both directions.
