@@ -65,8 +65,12 @@
 //	Q17 A broker that detects lost state (incarnation.go, selfcheck.go) durably retires its directory id and
 //	    rejoins under a new one (rejoin.go). docs/contributing/decisions.md has the safety argument.
 //	Q18 A dedicated controller is registered with its role from its first record on, so it never receives a replica (role.go).
+//	Q19 A new data directory replaces no broker whose heartbeats arrive, and no voter without which the intact voters are
+//	    no majority (succession.go).
+//	Q20 A broker asks every address of every seed, and bootstraps no cluster once it has seen a member. Of the brokers that
+//	    share a sole seed's name and see each other, one bootstraps (seed_names.go).
 //
-// Pure parts: core (what becomes of commands), founding (the founders' agreement), placeReplicas.
+// Pure parts: core (what becomes of commands), founding (the founders' agreement), succession, placeReplicas.
 //
 // Goroutines: the loop, and while a snapshot is written its writer; on several brokers one that asks to be
 // registered as one that joins, one per forwarded command (maxAway) and one that fetches an image. All are Controller's,

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
@@ -21,7 +22,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
-	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -47,6 +47,13 @@ type FoundOptions struct {
 	Rack        string
 	Endpoints   []meta.Endpoint
 	Incarnation uint64
+
+	// IsLocal, if set, reports whether an IP address belongs to this machine.
+	IsLocal func(netip.Addr) bool
+	// CanServe, if set, is called before this broker becomes a member. An error ends Run.
+	CanServe func() error
+	// Remedy, if set, is a known reason why other brokers cannot reach this one. It replaces the general advice of a warning.
+	Remedy string
 }
 
 // Founding finds out which cluster a broker belongs to, and makes it when it is new.
@@ -153,6 +160,7 @@ func (f *Founding) HandleCall(_ context.Context, _ kafkaproto.NodeID, method uin
 // Run asks the seeds, round by round, until this broker is a member. The membership is durable then.
 func (f *Founding) Run(ctx context.Context) (Membership, error) {
 	var began time.Time
+	mostHeard := -1
 	f.stall.warnAt = f.o.Clock.Steady() + firstStallWarning
 	for backoff := firstPause; ; backoff = min(2*backoff, roundPause) {
 		f.mu.Lock()
@@ -161,12 +169,23 @@ func (f *Founding) Run(ctx context.Context) (Membership, error) {
 		if m != nil {
 			return *m, nil
 		}
-		heard := f.ask(ctx, addrs)
+		round := f.ask(ctx, addrs)
 		if began.IsZero() { // A slow name server delays an invitation as much as this first round.
 			began = f.o.Clock.Now()
 		}
 		f.mu.Lock()
-		f.mu.machine.heard = heard
+		f.mu.machine.observe(round)
+		heard := len(f.mu.machine.heard)
+		f.mu.Unlock()
+
+		if heard > mostHeard && f.o.CanServe != nil { // A broker that has just appeared may have taken a port.
+			mostHeard = heard
+			if err := f.o.CanServe(); err != nil {
+				return Membership{}, err
+			}
+		}
+
+		f.mu.Lock()
 		f.mu.machine.early = (len(f.o.Seeds) < 3 || f.o.Static.IsDedicatedController()) && f.o.Clock.Now().Sub(began) < inviteWait
 		v := f.mu.machine.judge()
 		f.mu.Unlock()
@@ -202,37 +221,6 @@ func (f *Founding) report(reason string) {
 		f.said = reason
 		f.o.Logger.Info("no cluster yet", "reason", reason)
 	}
-}
-
-// call is CallAddr with a bound, which excludes the lookup of the name.
-func (f *Founding) call(ctx context.Context, d time.Duration, addr string, method uint16, body []byte) ([]byte, error) {
-	ctx, cancel := network.WithTimeout(ctx, f.o.Clock, d)
-	defer cancel()
-	return f.o.Transport.CallAddr(ctx, addr, method, body)
-}
-
-// ask gets the cards of all seeds at once.
-func (f *Founding) ask(ctx context.Context, addrs []string) map[string]card {
-	var mu sync.Mutex
-	heard := make(map[string]card)
-	f.stall.failures = make([]seedFailure, len(addrs))
-	task.Parallel(ctx, len(addrs), func(i int) {
-		addr := addrs[i]
-		b, err := f.call(ctx, roundTimeout, addr, MethodFound, nil)
-		if err != nil {
-			f.stall.failures[i] = seedFailure{addr: addr, err: err}
-			return
-		}
-		c, err := decodeCard(b)
-		if err != nil {
-			f.o.Logger.Warn("failed to decode a seed's discovery response; check that it runs a compatible release", "seed", addr, "error", err)
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		heard[addr] = c
-	})
-	return heard
 }
 
 // joining is what a broker without a number asks with.
@@ -277,7 +265,7 @@ func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error
 		return nil, err
 	}
 	for _, addr := range seeds {
-		out, err := f.call(ctx, joinTimeout, addr, MethodJoin, body)
+		out, err := f.call(ctx, joinTimeout, f.mu.machine.names.at[addr], MethodJoin, body)
 		if err == nil {
 			var j joined
 			if j, err = decodeJoined(out); err == nil {

@@ -98,6 +98,7 @@ func SeedsOf(asked []string, s *config.Static) []string {
 type founding struct {
 	own   card
 	heard map[string]card // by seed's address, of this round
+	names seedNames
 	// contacts are addresses of members that this broker remembers or was invited by.
 	contacts []string
 	// early means that an invitation may still arrive.
@@ -119,13 +120,16 @@ func (f *founding) judge() verdict {
 	if v, ok := f.member(); ok {
 		return v
 	}
-	for _, addr := range f.addresses() {
+	for _, addr := range f.keys() {
 		if f.isForeign(f.heard[addr]) {
 			return verdict{wait: fmt.Sprintf(waitForOwnCluster, addr)}
 		}
 	}
 	if f.clusterExists() {
 		return verdict{wait: waitForQuorum}
+	}
+	if reason := f.names.doubt(f.own.Seeds); reason != "" {
+		return verdict{wait: reason}
 	}
 	var founders []Founder
 	me := ""
@@ -149,7 +153,7 @@ func (f *founding) judge() verdict {
 		}
 		founders = append(founders, Founder{Directory: c.Directory, Node: c.Node, Peer: addr, Level: c.Level, Controller: c.Controller})
 	}
-	if me == "" {
+	if me == "" && !f.names.shared {
 		return verdict{wait: "none of the seeds is this broker, and none has a cluster yet"}
 	}
 	if err := cmp.Or(checkFounderRoles(founders), number(founders)); err != nil {
@@ -160,8 +164,12 @@ func (f *founding) judge() verdict {
 	}
 	digest := digestOf(founders)
 	f.own.Promise = digest
-	for addr, c := range f.heard {
-		if c.Promise != digest && addr != me {
+	if me == "" {
+		return verdict{wait: fmt.Sprintf("seed %s has addresses of several brokers, and another of them is to bootstrap the cluster; "+
+			"if it does not, %s", f.own.Seeds[0], listEachBroker)}
+	}
+	for _, addr := range f.keys() {
+		if c := f.heard[addr]; c.Promise != digest && c.Directory != f.own.Directory {
 			return verdict{wait: fmt.Sprintf("seed %s has not agreed yet", addr)}
 		}
 	}
@@ -172,7 +180,7 @@ func (f *founding) judge() verdict {
 func (f *founding) member() (verdict, bool) {
 	var v verdict
 	id := ""
-	for _, addr := range f.addresses() {
+	for _, addr := range f.keys() {
 		c := f.heard[addr]
 		switch {
 		case c.ClusterID == "", f.isForeign(c):

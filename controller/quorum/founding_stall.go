@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 )
@@ -16,13 +17,30 @@ const (
 // foundingStall holds what Founding.Run needs to warn that it makes no progress.
 type foundingStall struct {
 	warnAt time.Duration // monotonic
-	// failures are those of the last round. A seed that has responded has a zero entry.
+	// failures are those of the last round.
 	failures []seedFailure
 }
 
 type seedFailure struct {
 	addr string
 	err  error
+}
+
+// record keeps the failures of a round. A name that has responded elsewhere is listed with the address that has not.
+func (s *foundingStall) record(round [][]sighting) {
+	s.failures = nil
+	for _, all := range round {
+		responded := slices.ContainsFunc(all, func(s sighting) bool { return s.card != nil })
+		for _, one := range all {
+			switch {
+			case one.err == nil:
+			case !responded:
+				s.failures = append(s.failures, seedFailure{addr: one.seed, err: one.err})
+			case slices.ContainsFunc(all, func(s sighting) bool { return s.card != nil && s.sameKind(one.seedAddress) }):
+				s.failures = append(s.failures, seedFailure{addr: one.seedAddress.String(), err: one.err})
+			}
+		}
+	}
 }
 
 func (s seedFailure) String() string {
@@ -43,9 +61,6 @@ func (f *Founding) warnIfStalled() {
 	var failures []string
 	remedy := "start every seed, and check that its address resolves and leads to its peer listener, not to a client listener"
 	for _, failure := range f.stall.failures {
-		if failure.err == nil {
-			continue
-		}
 		failures = append(failures, failure.String())
 		if strings.EqualFold(failure.addr, f.o.Peer) {
 			remedy = "this broker does not reach its own peer listener at " + f.o.Peer +
@@ -57,7 +72,12 @@ func (f *Founding) warnIfStalled() {
 	if len(failures) > 0 {
 		attrs = append(attrs, "error", strings.Join(failures, "; "))
 	}
-	if len(failures) > 0 && f.said != waitForQuorum { // That reason has its own remedy.
+	switch {
+	case f.o.Remedy != "":
+		attrs = append(attrs, "remedy", f.o.Remedy)
+	case f.said == waitForQuorum:
+		attrs = append(attrs, "remedy", quorumRemedy)
+	case len(failures) > 0:
 		attrs = append(attrs, "remedy", remedy)
 	}
 	f.o.Logger.Warn("failed to form or join a cluster, so this broker serves no clients; retrying", attrs...)

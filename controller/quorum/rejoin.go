@@ -12,7 +12,10 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/replica/liveness"
 )
 
 const (
@@ -21,6 +24,9 @@ const (
 	// inviteWait is how long fewer than three seeds, or dedicated controllers, wait for an invitation before they bootstrap a cluster.
 	// It covers one pause, a handshake and a call at a round trip of 150 ms.
 	inviteWait = 5 * InviteEvery
+	// witnessTimeout bounds one call on an open connection. Without a response the successor only asks again, so it need not
+	// follow the distance.
+	witnessTimeout = 500 * time.Millisecond
 )
 
 // invitation is the optional request of MethodFound. It names the cluster of a seed that has lost its disk, which would
@@ -53,19 +59,20 @@ func (f *founding) addContact(addr string) {
 	}
 }
 
+// keys lists the possible keys of heard.
+func (f *founding) keys() []string { return slices.Concat(f.addresses(), f.names.more) }
+
 // addresses lists the seeds and the contacts.
 func (f *founding) addresses() []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.own.Seeds, f.contacts))))
 }
 
-// ownSeed returns the seed address that reaches this broker, or "".
+// ownSeed returns the seed address that reaches this broker, or "". A sole seed that several brokers share identifies none.
 func (f *founding) ownSeed() string {
-	for _, addr := range f.own.Seeds {
-		if f.heard[addr].Directory == f.own.Directory {
-			return addr
-		}
+	if f.names.shared {
+		return ""
 	}
-	return ""
+	return f.names.own
 }
 
 // Seed returns the seed address under which Run found this broker while joining, or "".
@@ -119,11 +126,13 @@ func (f *founding) clusterExists() bool {
 			return true
 		}
 	}
-	return f.own.Rejoining || len(f.contacts) > 0
+	return f.own.Rejoining || len(f.contacts) > 0 || f.names.sawMember
 }
 
-const waitForQuorum = "the cluster exists, but has not admitted this broker yet; if a majority of the brokers has lost " +
-	"state, run `sluice recover` (see `sluice docs operate/recover`)"
+const (
+	waitForQuorum = "the cluster exists, but has not admitted this broker yet"
+	quorumRemedy  = "start the other brokers; if a majority of them has lost state, run `sluice recover` (see `sluice docs operate/recover`)"
+)
 
 // admit registers a broker that asks to join. A new data directory replaces the one that is registered under its id.
 func (r *replicated) admit(j joining) (none meta.BrokerRegistered, err error) {
@@ -169,21 +178,68 @@ func (j joining) predecessor(img *meta.Image) *meta.Node {
 	return nil
 }
 
-// fencePredecessor calls the registered address of a broker. It rejects the successor if the broker responds there, and
-// fences the broker if the successor does. Otherwise the broker's session has to expire.
+// fencePredecessor returns an error if a broker must keep its place, and fences it if it is known to be gone. Otherwise its
+// session has to expire.
 func (r *replicated) fencePredecessor(old *meta.Node, successor string) error {
-	var there card
-	if out, err := r.callAddr(roundTimeout, old.Peer, MethodFound, nil); err == nil {
-		there, _ = decodeCard(out) // a malformed response proves nothing
+	var w witnesses
+	if r.presence(old.ID) == liveness.Present {
+		w.connected = r.connectedAs(old.ID)
 	}
-	switch there.Directory {
-	case old.Directory:
-		return kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "broker id %d belongs to data directory %s, whose broker "+
-			"is running at %s: give this broker another node.id", old.ID, old.Directory, old.Peer)
-	case successor:
-		if _, err := r.c.Do(meta.ChangeBroker{ID: old.ID, Change: meta.FenceBroker, Epoch: old.Epoch}); err != nil {
-			return fmt.Errorf("fence the previous incarnation of broker %d: %w", old.ID, err)
-		}
+	w.atAddress = directoryIn(r.callAddr(roundTimeout, old.Peer, MethodFound, nil))
+
+	fence, err := r.succession(r.c.Image()).judge(old, successor, w)
+	if errors.Is(err, kerr.DuplicateBrokerRegistration) {
+		r.c.logger.Warn("rejected a new broker with the node id or address of a running one; check for a second deployment with "+
+			"the same names and secret", "node", old.ID, "directory", successor)
+	}
+	if !fence {
+		return err
+	}
+
+	if _, err := r.c.Do(meta.ChangeBroker{ID: old.ID, Change: meta.FenceBroker, Epoch: old.Epoch}); err != nil {
+		return fmt.Errorf("fence the previous incarnation of broker %d: %w", old.ID, err)
 	}
 	return nil
+}
+
+// connectedAs returns the directory id of the process that this broker is connected to as a node, or "".
+func (r *replicated) connectedAs(node kafkaproto.NodeID) string {
+	if node == r.c.identity.NodeID {
+		return r.c.identity.Directory
+	}
+
+	ctx, cancel := task.WithTimeout(r.ctx, r.c.o.Clock, witnessTimeout)
+	defer cancel()
+	return directoryIn(r.g.Transport.Call(ctx, node, MethodFound, nil))
+}
+
+// directoryIn returns the directory id in a response to MethodFound. A failure or a malformed response proves nothing.
+func directoryIn(response []byte, err error) string {
+	if err != nil {
+		return ""
+	}
+	c, _ := decodeCard(response)
+	return c.Directory
+}
+
+func (r *replicated) presence(node kafkaproto.NodeID) liveness.Presence {
+	switch {
+	case node == r.c.identity.NodeID:
+		return liveness.Present
+	case r.g.Presence == nil:
+		return liveness.Absent
+	}
+	return r.g.Presence(node)
+}
+
+func (r *replicated) succession(img *meta.Image) succession {
+	return succession{image: img, members: r.p.Members(), presence: r.presence}
+}
+
+// execute runs a command on the active controller, unless it would displace a broker.
+func (r *replicated) execute(img *meta.Image, cmd meta.Command, b *batch.Builder, nowMs int64) (*meta.Image, meta.Result, error) {
+	if err := r.succession(img).checkCommand(cmd); err != nil {
+		return img, nil, err
+	}
+	return r.c.execute(img, cmd, b, nowMs)
 }

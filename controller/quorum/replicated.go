@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/replica/liveness"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -50,6 +51,8 @@ type Cluster struct {
 	// Peer is where other brokers reach this one, host:port; Incarnation tells its start from others.
 	Peer        string
 	Incarnation uint64
+	// Presence returns the evidence that another broker's process still runs. If it is nil, there is none.
+	Presence func(kafkaproto.NodeID) liveness.Presence
 	// Ask, in a simulation, sends a command to another broker's Controller.Command, and calls answered once with
 	// what that gave, or with the transport's error. The controller has no goroutine then: who made it calls Step.
 	Ask func(to kafkaproto.NodeID, command []byte, answered func([]byte, error))
@@ -134,7 +137,7 @@ func OpenReplicated(o Options, g Cluster) (*Controller, error) {
 		c.snap.version, r.epoch = int64(snapshot.offset), snapshot.epoch
 	}
 	stamp := func() int64 { return clock.Stamp(c.o.Clock) }
-	r.core = core{execute: c.execute, stamp: stamp, self: c.identity.NodeID, image: img, lead: engine.Leadership{Leader: -1}}
+	r.core = core{execute: r.execute, stamp: stamp, self: c.identity.NodeID, image: img, lead: engine.Leadership{Leader: -1}}
 	if err := r.show(img); err != nil {
 		return nil, err
 	}

@@ -70,6 +70,7 @@ func (c *peers) open(eo engine.Options, qo quorum.Options) error {
 	c.member.Start()
 	qc := quorum.Cluster{
 		Partition: log, Transport: controllerPeers{c.Transport, c}, Membership: c.Membership, Peer: c.Peer, Incarnation: c.Incarnation,
+		Presence: c.member.Presence,
 	}
 	if sim := b.o.Simulation; sim != nil {
 		qc.Ask = func(to kafkaproto.NodeID, command []byte, done func([]byte, error)) {
