@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net"
 	"path/filepath"
 	"slices"
 
@@ -19,10 +20,12 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// Check returns what Start would reject or warn of in the settings and in the files that they name. It opens no socket and
-// writes no file. An empty dir is not checked.
+// Check returns what Start would reject or warn of in the settings and in the files that they name. It looks up names, but
+// binds no address and writes no file. An empty dir is not checked.
 func Check(static *config.Static, dir string) ([]config.Warning, error) {
-	return check(config.NewResolver(static), dir)
+	settings := config.NewResolver(static)
+	warnings, err := check(settings, dir)
+	return append(warnings, loopbackNames(context.Background(), net.DefaultResolver, static, settings.Broker())...), err
 }
 
 // check is Check for a node with dynamic settings. A start opens the HTTP and peer listeners before it has read them, and

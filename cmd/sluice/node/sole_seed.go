@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"path"
 	"slices"
@@ -81,13 +82,9 @@ func isOwnHost(ctx context.Context, addr string) bool {
 	if name, err := os.Hostname(); err == nil && strings.EqualFold(name, host) {
 		return true
 	}
-	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
-	own, ownErr := net.InterfaceAddrs()
-	return err == nil && ownErr == nil && !slices.ContainsFunc(ips, func(ip net.IP) bool {
-		return !ip.IsLoopback() && !ip.IsUnspecified() && !slices.ContainsFunc(own, func(a net.Addr) bool {
-			network, ok := a.(*net.IPNet)
-			return ok && network.IP.Equal(ip)
-		})
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool {
+		return !ip.IsLoopback() && !ip.Unmap().IsUnspecified() && !isInterfaceAddress(ip)
 	})
 }
 
