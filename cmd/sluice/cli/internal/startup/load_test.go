@@ -217,7 +217,7 @@ func TestLiteralReadingWarnsOfOneReplica(t *testing.T) {
 
 func TestFactorTwoWarnsBelowLevel10(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for format, want := range map[string]bool{"": true, "version: 9\n": true, "version: 10\n": false} {
+	for format, want := range map[string]bool{"": false, "version: 9\n": true, "version: 10\n": false} {
 		write(t, "default/sluice.format", format)
 		result, err := load(t, "sluice.seeds=localhost:9093\noffsets.topic.replication.factor=2", "")
 		warned := false
