@@ -7,6 +7,7 @@
 // TestHistory runs the clients and the checker of package history through faults, in each of bubble.Layouts.
 //
 // TestPipelinesKeepTheirOrder compares random pipelines of requests with the same requests sent one at a time.
+// TestResponsesNeverGoBack pipelines every pair of APIs while other clients change the state. A new API needs an entry in probes.
 //
 // Goroutines: each test waits for its own.
 package distance

@@ -44,13 +44,15 @@ func TestIndependentRequestsOverlap(t *testing.T) {
 		m := &meter{Site: startWithCoordinatorsOnBroker1(t), roundTrip: scriptRoundTrip}
 		c := dialBroker1(m.Site)
 
-		var writes, additions, transactional []kmsg.Request
+		var writes, additions, transactional, ends, searches []kmsg.Request
 		for i := range 6 {
 			s, err := c.prepare(fmt.Sprint("s", i), 0)
 			m.Must(err)
 			writes = append(writes, s.produce(), s.metadata(), s.commitOffset(s.plain), s.produce())
 			additions = append(additions, s.produce(), s.addPartition())
 			transactional = append(transactional, s.produceInTransaction(), s.produceInTransaction())
+			ends = append(ends, listOffset(s.plain, latest), fetchOffsets(s.plain), listOffset(s.plain, latest))
+			searches = append(searches, listOffset(s.plain, time.Now().Add(time.Hour).UnixMilli()))
 		}
 
 		send := func(requests []kmsg.Request) func() error {
@@ -59,6 +61,32 @@ func TestIndependentRequestsOverlap(t *testing.T) {
 		m.within(2, "writes, Metadata and offset commits", send(writes))
 		m.within(2, "writes and additions to several transactions", send(additions))
 		m.within(2, "transactional writes", send(transactional))
+		m.within(1, "ends and committed offsets", send(ends))
+		m.within(1, "searches of several topics", send(searches))
+	})
+}
+
+// The response to a Produce or a heartbeat leaves with that of an earlier Fetch, also if reads wait between them.
+func TestReadsBehindAFetchAddNoRoundTrip(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &meter{Site: startWithCoordinatorsOnBroker1(t), roundTrip: scriptRoundTrip}
+		c := dialBroker1(m.Site)
+		s, err := c.prepare("s", 0)
+		m.Must(err)
+
+		const wait = 500 * time.Millisecond
+		fetch := &kmsg.FetchRequest{
+			Version: 4, ReplicaID: -1, MaxWaitMillis: int32(wait.Milliseconds()), MinBytes: 1, MaxBytes: 1000,
+			Topics: []kmsg.FetchRequestTopic{{Topic: s.txn, Partitions: []kmsg.FetchRequestTopicPartition{{}}}},
+		}
+		heartbeat := &kmsg.ConsumerGroupHeartbeatRequest{
+			Version: 1, Group: s.plain, MemberID: "member", RebalanceTimeoutMillis: timeoutMs,
+			SubscribedTopicNames: []string{s.plain}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		}
+
+		m.withinAnd(0, wait, "a write and a heartbeat behind reads", func() error {
+			return c.mustSucceed(fetch, listOffset(s.plain, latest), s.metadata(), fetch, listOffset(s.txn, latest), s.produce(), heartbeat)
+		})
 	})
 }
 
@@ -82,10 +110,10 @@ func TestManyWritesShareRoundTrips(t *testing.T) {
 
 const scriptRoundTrip = 30 * time.Millisecond
 
-func startWithCoordinatorsOnBroker1(t *testing.T) *site.Site {
+func startWithCoordinatorsOnBroker1(t *testing.T, settings ...string) *site.Site {
 	bubble.SetDistances(bubble.Distances{Brokers: scriptRoundTrip})
-	s := site.Start(t, 3, "sluice.balancer.enable=false", "offsets.topic.num.partitions=1",
-		"transaction.state.log.num.partitions=1")
+	settings = append(settings, "sluice.balancer.enable=false", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
+	s := site.Start(t, 3, settings...)
 	s.Healthy()
 
 	c := dialBroker1(s)

@@ -16,8 +16,9 @@ const (
 	scriptLength = 40
 	timeoutMs    = 60_000
 
-	latest   = -1
-	earliest = -2
+	latest       = -1
+	earliest     = -2
+	maxTimestamp = -3
 )
 
 // script draws requests without seeing their responses. Markers race even with requests that are sent one at a time, so

@@ -51,3 +51,26 @@ func TestLoggedClientTextIsTruncated(t *testing.T) {
 		t.Errorf("logged %d bytes: %.1500s", len(text), text)
 	}
 }
+
+func TestResume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		aside := make(chan *Request, 2)
+		c := pipe(t, newServer(t, func(r *Request) { aside <- r }, Options{}))
+		c.send([]byte("first"), []byte("second"))
+		first, second := <-aside, <-aside
+
+		first.Conn.Mute(time.Second)
+		began := time.Now()
+		if !first.Resume() || time.Since(began) != time.Second {
+			t.Errorf("on a connection that is muted for 1s, the request resumed after %v", time.Since(began))
+		}
+		echo(first)
+		c.want("first")
+
+		second.Conn.Close()
+		if second.Resume() {
+			t.Error("a request of a closed connection resumed")
+		}
+		echo(second)
+	})
+}

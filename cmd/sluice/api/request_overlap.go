@@ -7,7 +7,7 @@ package api
 //   - Changes take effect in the order sent.
 //
 // State is what a client may cache: ends, stable offsets, log starts, committed offsets, leaders, epochs and assignments. The
-// outcome of a request, such as its error code or the offset of its batch, is not state.
+// outcome of a request, such as its error code or the offset of its batch, is not state. Nor are the records of internal topics.
 
 // ordering is a class of requests. Its comment says what the responses show.
 type ordering int8

@@ -280,3 +280,38 @@ func TestLeaveGroupEndsItsMembersJoin(t *testing.T) {
 		}
 	})
 }
+
+func TestDescriptionWaitsForAnEarlierJoin(t *testing.T) {
+	withQuietTopic(t, func(t *testing.T, r *rig, _ *Topic) {
+		r.dial().member("g") // It does not join again, so the rebalance removes it.
+		join := joinRequest("g")
+		join.Version = 3
+		requests := []kmsg.Request{join, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}}
+
+		c := r.dial()
+		c.sendAll(requests...)
+		time.Sleep(millis(join.RebalanceTimeoutMillis))
+
+		got := c.receiveAll(requests...)
+		wantCode(t, "join", got[0].(*kmsg.JoinGroupResponse).ErrorCode, nil)
+		if g := got[1].(*kmsg.DescribeGroupsResponse).Groups[0]; g.State != "CompletingRebalance" || len(g.Members) != 1 {
+			t.Errorf("after the join, the group is %s with %d members", g.State, len(g.Members))
+		}
+	})
+}
+
+func TestShareResponsesWaitForTheirTurn(t *testing.T) {
+	withQuietTopic(t, func(t *testing.T, r *rig, _ *Topic) {
+		requests := []kmsg.Request{longPoll(0, 0), &kmsg.ShareFetchRequest{Version: 1}, &kmsg.ShareAcknowledgeRequest{Version: 1}}
+		c := r.dial()
+		c.sendAll(requests...)
+		synctest.Wait()
+
+		for _, req := range requests {
+			if r.broker.Stats.API(req.Key()).Requests.Load() > 0 {
+				t.Errorf("the response to %s is complete, and its leaders may be outdated when it leaves", kmsg.NameForKey(req.Key()))
+			}
+		}
+		c.receiveAll(requests...)
+	})
+}

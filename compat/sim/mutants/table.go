@@ -32,6 +32,13 @@ func rule(name, knob string) mutant {
 		direct("log/store", "TestRules")}
 }
 
+// overlap lets two requests of a connection overlap if they meet a condition.
+func overlap(name, condition string) mutant {
+	const first = "	e := earlier.ordering\n"
+	return mutant{"order: " + name, "cmd/sluice/api/request_overlap.go", first, "if " + condition + " {\nreturn true\n}\n" + first,
+		direct("compat/distance", "TestResponsesNeverGoBack")}
+}
+
 // guessWhere makes Metadata name the likely leader with the last epoch at once, for an entry that meets a condition.
 func guessWhere(condition string) string {
 	return `for _, t := range m.Topics {
@@ -225,6 +232,12 @@ var mutants = []mutant{
 		queues(7)},
 	{"a deposed leader lists its end offset", "cmd/sluice/api/02_list_offsets.go", "	if len(ends) == 0 {", "	if len(ends) >= 0 {",
 		queues(20)},
+	overlap("ListOffsets passes a waiting Fetch", "f.ordering == readsEnds && earlier.key == 1"),
+	overlap("a Fetch passes another", "f.key == 1 && earlier.key == 1"),
+	overlap("Metadata waits for nothing", "f.key == 3"),
+	overlap("InitProducerId passes a postponed read", "f.key == 22 && earlier.postponed"),
+	{"order: a write responds before its turn", "cmd/sluice/api/request_order.go", "r.place.wasFirst || !r.place.listed", "true",
+		direct("compat/distance", "TestResponsesNeverGoBack")},
 	{"Fetch omits aborted transactions", "cmd/sluice/api/01_fetch.go", "= rd.Aborted, rd.More", "= nil, rd.More", worlds(9)},
 	{"the cleaner removes the newest record of a key", "log/internal/cleaner/pass.go", "r.Offset >= p.keys.get(r.Key)", "r.Offset > p.keys.get(r.Key)", worlds(0)},
 	{"the cleaner lets aborted records supersede others", "log/internal/cleaner/pass.go", "	if p.txns.data(b) {\n		return false, nil\n	}\n", "",
