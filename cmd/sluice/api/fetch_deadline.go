@@ -23,7 +23,8 @@ func (op *fetchOp) waitLeft() time.Duration {
 	return left
 }
 
-// limitReservation bounds how long a request that waits behind a Fetch holds a part of the memory budget.
+// limitReservation bounds how long a request that waits behind a Fetch holds a part of the memory budget. It takes the
+// locks of fetches, so only the reader calls it.
 func (r *Request) limitReservation() {
 	if r.cost > unreservedCost {
 		r.endFetchesWithin(millis(maxReservedWaitMs))

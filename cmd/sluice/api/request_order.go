@@ -69,6 +69,9 @@ func (o *requestOrder) admit(r *Request) bool {
 	for {
 		switch decision, turn := o.begin(r, f); decision {
 		case startNow:
+			if f.ordering.writes() && !r.place.wasFirst { // Its response may be held.
+				r.limitReservation()
+			}
 			return true
 		case startLater:
 			o.postpone(r)
@@ -157,7 +160,6 @@ func (r *Request) respondInTurn(resp response) {
 		return
 	}
 
-	r.limitReservation()
 	o := &r.Info().order
 	o.mu.Lock()
 	isFirst := o.first == r

@@ -194,16 +194,20 @@ func TestLargeRequestDoesNotWaitLongWithItsMemory(t *testing.T) {
 	withQuietTopic(t, func(t *testing.T, r *rig, topic *Topic) {
 		endless := longPoll(0, 0)
 		endless.MaxWaitMillis = 3_600_000
-		large := listEnd(topic, 0)
-		large.Topics[0].Partitions = make([]kmsg.ListOffsetsRequestTopicPartition, 10_000)
+		read := listEnd(topic, 0)
+		read.Topics[0].Partitions = make([]kmsg.ListOffsetsRequestTopicPartition, 10_000)
+		write := produceInVersion(topic, 12)
+		write.Topics[0].Partitions = make([]kmsg.ProduceRequestTopicPartition, 10_000)
 
-		c := r.dial()
-		c.sendAll(endless, large)
-		time.Sleep(millis(maxReservedWaitMs) - time.Second)
-		if r.broker.Stats.API(int16(kmsg.Fetch)).Requests.Load() > 0 {
-			t.Error("the fetch has ended early")
+		for i, large := range []kmsg.Request{read, write} {
+			c := r.dial()
+			c.sendAll(endless, large)
+			time.Sleep(millis(maxReservedWaitMs) - time.Second)
+			if r.broker.Stats.API(int16(kmsg.Fetch)).Requests.Load() > int64(i) {
+				t.Errorf("the fetch before %T has ended early", large)
+			}
+			c.receiveAll(endless, large)
 		}
-		c.receiveAll(endless, large)
 	})
 }
 
