@@ -140,9 +140,12 @@ func (s *State) duplicate(v *view, b Batch) (Verdict, bool) {
 // checkSequence is row 14. Unknown state, the one of a producer that expired too, accepts any first
 // sequence; a new epoch begins at 0; otherwise the batches follow one another.
 func (s *State) checkSequence(v *view, b Batch) error {
+	if err := s.checkVerifiedSequence(v, b); err != nil {
+		return err
+	}
 	switch {
 	case v.epoch == noEpoch:
-		return s.checkFirstSequence(b)
+		return nil
 	case b.Epoch != v.epoch:
 		if b.BaseSequence != 0 {
 			return outOfOrder(b, "a new epoch begins at 0")
@@ -161,14 +164,14 @@ func (s *State) checkSequence(v *view, b Batch) error {
 		b.Epoch, last)
 }
 
-// checkFirstSequence keeps the first batches of an unknown producer in order while they are verified. A known producer
-// needs no such check, and must not get it: a rejected batch from an earlier transaction can have set the lowest sequence (P10).
-func (s *State) checkFirstSequence(b Batch) error {
+// checkVerifiedSequence keeps the first batches of a transaction in order while they are verified. The verification of
+// another epoch says nothing about them (P10).
+func (s *State) checkVerifiedSequence(v *view, b Batch) error {
 	w, ok := s.verifications[b.Producer]
 	switch {
 	case !ok || !b.Transactional || w.epoch != b.Epoch:
 		return nil
-	case w.bumps && b.BaseSequence != 0:
+	case w.bumps && b.BaseSequence != 0 && v.n == 0:
 		return outOfOrder(b, "an unknown producer must start at sequence 0 with transaction version 2")
 	case b.BaseSequence > w.lowest:
 		return kafkaproto.Faultf(kerr.OutOfOrderSequenceNumber,

@@ -35,8 +35,8 @@
 //	P9  A Payer adds a producer only within its allowance. Once memory.StateRoom is gone, it must also have less than
 //	    the producers of the process, those of followers too, leave free of half the memory. As in P8, it thus leaves
 //	    room to others after a restart or a failover. Idle producers are packed, which loses nothing.
-//	P10 A batch or marker that is rejected as stale, here or by the coordinator, changes no verdict on the batches of the
-//	    current epoch.
+//	P10 A batch or marker that is rejected for its older epoch, here or by the coordinator, changes no verdict on the
+//	    batches of the current epoch. As in Kafka, a delayed batch of the same epoch can hold back later sequences.
 //
 // # Compacted logs
 //

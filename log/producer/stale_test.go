@@ -11,12 +11,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// sent is a batch with the transaction version of its client.
-type sent struct {
-	Batch
-	bumps bool
-}
-
 // twins gives the current owner of a transactional id two partitions. Only the disturbed one also gets stale requests.
 type twins struct {
 	quiet, disturbed *State
@@ -29,9 +23,6 @@ type twins struct {
 	sequence int32
 	added    bool      // the partition is part of the open transaction
 	guards   *[2]Guard // of the batch that is being verified
-
-	finished []sent // written in transactions that have ended
-	open     []sent
 }
 
 const twinsExpirationMs = 1000
@@ -76,7 +67,6 @@ func (w *twins) write(t *rapid.T) {
 	w.guards = nil
 	if err == nil && got.Kind == Append {
 		w.append(b)
-		w.open = append(w.open, sent{Batch: b, bumps: w.bumps})
 		w.sequence = b.BaseSequence + 1
 	}
 }
@@ -91,8 +81,6 @@ func (w *twins) finish(bump bool) {
 		w.append(marker(Abort, 1, w.epoch, w.end))
 	}
 
-	w.finished = append(w.finished, w.open...)
-	w.open = nil
 	w.added = false
 	w.guards = nil
 }
@@ -133,16 +121,17 @@ func (w *twins) olderEpoch(t *rapid.T) {
 	}
 }
 
-// delayedRetry repeats a batch of an earlier transaction, which has the owner's epoch under transaction version 1. It is not
-// combined with expiry: a partition that has forgotten the producer cannot tell it from the owner's next batch.
-func (w *twins) delayedRetry(t *rapid.T) {
-	if len(w.finished) == 0 {
+// deposedCoordinator sends a marker for the owner's epoch, from a coordinator whose successor has written one.
+func (w *twins) deposedCoordinator(t *rapid.T) {
+	known, _ := w.disturbed.get(1)
+	if known.coordEp < 0 {
 		return
 	}
-	retry := rapid.SampledFrom(w.finished).Draw(t, "retry")
-	guard := w.disturbed.BeginVerification(retry.Batch, retry.bumps, w.now)
-	if _, err := w.disturbed.Check(retry.Batch, CheckOptions{Verify: true, Guard: guard}); err == nil {
-		t.Fatalf("%+v of an earlier transaction was accepted", retry)
+
+	b := marker(Commit, 1, w.epoch, w.end)
+	b.CoordinatorEpoch = known.coordEp - 1
+	if _, err := w.disturbed.Check(b, CheckOptions{Origin: Coordinator}); !errors.Is(err, kerr.TransactionCoordinatorFenced) {
+		t.Fatalf("%+v got %v, want TRANSACTION_COORDINATOR_FENCED", b, err)
 	}
 }
 
@@ -151,15 +140,19 @@ func TestStaleRequestsChangeNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := Options{ExpirationMs: twinsExpirationMs}
 		w := &twins{quiet: New(o), disturbed: New(o), epoch: 2, bumps: rapid.Bool().Draw(t, "version 2")}
-		actions := map[string]func(*rapid.T){
-			"ask": w.ask, "write": w.write, "write again": w.write, "replace": w.replace, "older epoch": w.olderEpoch,
+		t.Repeat(map[string]func(*rapid.T){
+			"ask": w.ask, "write": w.write, "write again": w.write, "replace": w.replace, "wait": w.wait,
+			"older epoch": w.olderEpoch, "deposed coordinator": w.deposedCoordinator,
 			"end": func(*rapid.T) { w.finish(w.bumps) },
-		}
-		if rapid.Bool().Draw(t, "expiry") {
-			actions["wait"] = w.wait
-		} else {
-			actions["delayed retry"] = w.delayedRetry
-		}
-		t.Repeat(actions)
+		})
 	})
+}
+
+// TestOtherEpochLeavesOpenTransactionAlone verifies a batch that the coordinator then rejects.
+func TestOtherEpochLeavesOpenTransactionAlone(t *testing.T) {
+	for _, epoch := range []kafkaproto.ProducerEpoch{4, 6} {
+		s := appended(txn(data(1, 5, 0, 0, 1)))
+		s.BeginVerification(txn(data(1, epoch, 0, 0, 1)), true, 0)
+		expect(t, s, txn(data(1, 5, 1, 0, 1)), CheckOptions{Verify: true}, nil)
+	}
 }
