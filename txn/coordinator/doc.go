@@ -40,6 +40,7 @@
 //	    ends a part of a running transaction (client_marker.go).
 //	T10 After an unclean recovery of the log, the next new instance of a producer gets a new producer id, because
 //	    partitions may have seen higher epochs of the old one.
+//	T11 A request that is rejected as stale changes no response, record or deadline of the current producer.
 //
 // Goroutines: none.
 package coordinator

@@ -57,7 +57,8 @@ func (m *Machine) initProducer(in *initInput) initOutput {
 	if !exists {
 		t = &txn{id: in.id, state: new(state)}
 	}
-	if t.holder == "" {
+	replaced := exists && in.expected.ID >= 0 && in.expected != t.owner()
+	if t.holder == "" && !replaced {
 		if m.charges.Charge(in.user, usage.TransactionalID, usage.Thing{ID: in.id}, 0, exists) != nil {
 			return refuseInit(kerr.PolicyViolation)
 		}
@@ -75,12 +76,14 @@ func (m *Machine) initProducer(in *initInput) initOutput {
 		return refuseInit(kerr.ProducerFenced)
 	case t.status != Ongoing:
 		return m.bump(t, in)
+	case in.keep && replaced && in.expected != t.producer: // The writer may repeat a request whose response was lost.
+		return refuseInit(kerr.ProducerFenced)
 	case in.keep && t.reusesToken():
 		// The caller would find the decision of the earlier transaction and apply it to this unprepared one.
 		m.fence(t)
 	case in.keep:
 		return m.keep(t, in)
-	case in.expected.ID >= 0 && in.expected != t.owner():
+	case replaced:
 		// A request that comes late, or of an instance that was replaced: who opened this transaction had the answer to
 		// his own. Kafka aborts it and fences both.
 		return refuseInit(kerr.ProducerFenced)
@@ -138,6 +141,7 @@ func (m *Machine) keep(t *txn, in *initInput) initOutput {
 		owner = coord.Producer{ID: in.fresh}
 	}
 	n.next, n.timeout = owner, in.timeout
+	n.lastEpoch = -1 // The previous instance must not get the new owner's pair as the answer to a repeated request.
 	m.put(t, &n)
 	return initOutput{producer: owner, ongoing: n.producer}
 }
