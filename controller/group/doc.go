@@ -25,6 +25,8 @@
 //	    name begins without offsets.
 //	C6  Nothing here knows what a protocol's bytes mean, except for a consumer's subscription and
 //	    assignment.
+//	C7  A request that is rejected for its member ID, instance ID, generation or epoch changes no response,
+//	    record or deadline of the group's members.
 //
 // Goroutines: the runtime's workers, and one that creates __consumer_offsets while somebody waits
 // for it; Service.Close waits for both.

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -79,7 +78,7 @@ func (s *Service) JoinAndRelease(c Client, req *kmsg.JoinGroupRequest, release f
 		in.NewID = id
 	}
 	s.tell(req.Group, stepInput(func(m *Machine, to coord.Ticket) {
-		if err := m.chargeMember(c.User, in.Group, cmp.Or(in.Member, in.NewID), 0, false); err != nil {
+		if err := m.chargeJoin(c.User, in); err != nil {
 			m.env.Out.Reply(to, &kmsg.JoinGroupResponse{ErrorCode: kafkaproto.Code(err), Generation: -1, MemberID: in.Member})
 			return
 		}

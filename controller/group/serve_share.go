@@ -29,7 +29,7 @@ func (s *Service) ShareHeartbeat(c Client, req *kmsg.ShareGroupHeartbeatRequest,
 		if err := m.chargeMember(c.User, req.GroupID, req.MemberID, req.MemberEpoch, false); err != nil {
 			return nil, err
 		}
-		if req.MemberEpoch >= 0 {
+		if m.joinsOrStays(req.GroupID, req.MemberID, req.MemberEpoch) {
 			if err := m.chargeShareTopics(c.User, req.GroupID, req.SubscribedTopicNames); err != nil {
 				return nil, err
 			}

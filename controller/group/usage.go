@@ -1,8 +1,10 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/sluicelog/sluice/controller/group/internal/classic"
 	"github.com/sluicelog/sluice/controller/group/internal/consumer"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/usage"
@@ -33,10 +35,26 @@ func (m *Machine) chargeGroup(u *usage.User, id string, payload int) error {
 	return m.env.Charges.ChargeTotal(u, usage.Group, usage.Thing{ID: id}, payload, u != nil && m.find(id) != nil, payload <= ordinary)
 }
 
-// chargeMember admits a join or heartbeat. A negative epoch leaves the group, which is always allowed. The topics are
-// the new subscription of a consumer.
+// joinsOrStays reports whether the sender of a heartbeat can be a member afterwards. Other requests are not charged: a
+// negative epoch leaves the group, and a member that was removed must not use up the allowance of its successor (C7).
+func (m *Machine) joinsOrStays(group, member string, epoch int32) bool {
+	return epoch == 0 || epoch > 0 && m.hasMember(usage.Thing{ID: group, Name: member})
+}
+
+// chargeJoin admits a JoinGroup. A member ID that the group does not know is rejected later, except that a consumer
+// group takes a dynamic member with any ID.
+func (m *Machine) chargeJoin(u *usage.User, in *classic.JoinRequest) error {
+	unknown := in.Member != "" && !m.hasMember(usage.Thing{ID: in.Group, Name: in.Member})
+	takesAnyID := in.Instance == "" && m.consumer.HasMembers(in.Group)
+	if unknown && !takesAnyID {
+		return nil
+	}
+	return m.chargeMember(u, in.Group, cmp.Or(in.Member, in.NewID), 0, false)
+}
+
+// chargeMember admits a join or heartbeat. The topics are the new subscription of a consumer.
 func (m *Machine) chargeMember(u *usage.User, group, member string, epoch int32, groupKeeps bool, topics ...string) error {
-	if u == nil || epoch < 0 {
+	if u == nil || !m.joinsOrStays(group, member, epoch) {
 		return nil
 	}
 	m.heard = group
