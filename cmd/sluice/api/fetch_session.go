@@ -186,9 +186,6 @@ func (c *sessionCache) resume(
 ) (*fetchContext, error) {
 	c.mu.Lock()
 	s := c.byID[req.SessionID]
-	if s != nil {
-		s.used = now
-	}
 	c.mu.Unlock()
 	if s == nil {
 		return nil, kafkaproto.Faultf(kerr.FetchSessionIDNotFound, "fetch session %d", req.SessionID)
@@ -203,6 +200,11 @@ func (c *sessionCache) resume(
 		return nil, kafkaproto.Faultf(kerr.FetchSessionTopicIDError,
 			"fetch session %d changed between topic names and ids", s.id)
 	}
+
+	c.mu.Lock()
+	s.used = now // A rejected request must not postpone the eviction.
+	c.mu.Unlock()
+
 	s.updateLocked(req, parts)
 	if len(s.order) == 0 { // forgetting the last partition ends the session (docs/contributing/behaviour.md, row 29)
 		c.drop(s.id)
