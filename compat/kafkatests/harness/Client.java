@@ -60,6 +60,14 @@ record Client(int port, String user) {
         return metadata(null).topics().stream().collect(Collectors.toMap(t -> t.name(), t -> t.topicId()));
     }
 
+    int fewestReplicas() {
+        return metadata(null).topics().stream()
+            .flatMap(topic -> topic.partitions().stream())
+            .mapToInt(partition -> partition.replicaNodes().size())
+            .min()
+            .orElse(Integer.MAX_VALUE);
+    }
+
     Optional<MetadataResponseTopic> topic(String name) {
         return metadata(MetadataRequest.convertToMetadataRequestTopic(List.of(name))).topics().stream()
             .filter(topic -> !topic.partitions().isEmpty())

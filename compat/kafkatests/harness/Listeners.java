@@ -5,11 +5,13 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Properties;
 import java.util.stream.Collectors;
 import org.apache.kafka.common.security.auth.KafkaPrincipalBuilder;
@@ -81,7 +83,7 @@ final class Listeners implements Closeable {
             return;
         }
 
-        advertised.add(address(name, port));
+        advertised.add(remoteAddress(name).orElse(address(name, port)));
         String defaultBuilder = settings.getProperty(PRINCIPAL_BUILDER);
         String builder = settings.getProperty(prefix(name) + PRINCIPAL_BUILDER, defaultBuilder);
         if (builder != null) {
@@ -93,6 +95,13 @@ final class Listeners implements Closeable {
         if (protocols.get(name).equals("PLAINTEXT") && anonymousMayDoEverything() && !peersUseTls()) {
             client = new Client(port, null);
         }
+    }
+
+    /** Returns the address that the test advertises for a listener, unless that is a local one. */
+    private Optional<String> remoteAddress(String name) {
+        return Arrays.stream(settings.getProperty("advertised.listeners", "").split(","))
+            .filter(address -> normalize(address).startsWith(name + "://") && !address.contains("://localhost:"))
+            .findFirst();
     }
 
     private int choosePort(String name, int requested) throws Exception {

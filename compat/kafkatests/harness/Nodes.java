@@ -38,6 +38,10 @@ final class Nodes {
         return BY_SERVER.values().stream().anyMatch(Node::isRunning);
     }
 
+    static List<Node> runningBrokers() {
+        return CLUSTERS.values().stream().flatMap(cluster -> cluster.runningBrokers().stream()).toList();
+    }
+
     static void killAll() throws Exception {
         for (Node node : BY_SERVER.values()) {
             node.kill();

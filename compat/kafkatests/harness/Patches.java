@@ -47,7 +47,9 @@ public final class Patches {
                 }
             }
         }
-        editor.before("kafka.server.SharedServer", "loader", redirect("loader"));
+        for (String getter : List.of("loader", "raftManager")) {
+            editor.before("kafka.server.SharedServer", getter, redirect(getter));
+        }
         editor.before("org.apache.kafka.metadata.storage.Formatter", "setScramArguments",
             "harness.Hooks.formatWithScram($1);");
 

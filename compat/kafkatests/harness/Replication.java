@@ -25,6 +25,18 @@ public final class Replication {
         }
     }
 
+    /** Notes a topic that has escaped these changes, so that its test does not count as a replicated one. */
+    static void check() {
+        if (!Options.REPLICATED) {
+            return;
+        }
+        for (Node broker : Nodes.runningBrokers()) {
+            if (broker.client().fewestReplicas() < 3) {
+                CurrentTest.note("a topic has fewer than three replicas");
+            }
+        }
+    }
+
     /** A negative factor selects the default, or goes with an explicit assignment. */
     public static void replicate(CreateTopicsRequestData.CreatableTopic topic) {
         if (topic.replicationFactor() > 0) {

@@ -103,7 +103,7 @@ final class Reporter implements TestExecutionListener {
     /** Returns the innermost line of a test class, and the exception. */
     private static String describe(Throwable failure) {
         String place = Arrays.stream(failure.getStackTrace())
-            .filter(frame -> frame.getFileName() != null && frame.getFileName().matches(".*Test\\.(java|scala)"))
+            .filter(frame -> frame.getClassName().matches(".*kafka\\..*Test(\\$.*)?"))
             .map(frame -> frame.getFileName() + ":" + frame.getLineNumber() + " ")
             .findFirst()
             .orElse("");

@@ -23,6 +23,7 @@ public final class TestBody implements InvocationInterceptor {
             throws Throwable {
         try {
             body.proceed();
+            Replication.check();
         } finally {
             ended = true;
         }
