@@ -158,7 +158,7 @@ func (e *env) settings(b *broker) (*config.Static, error) {
 		b.log.Warn(w.Text)
 	}
 	if err != nil {
-		return nil, b.configurationError(usagef("invalid configuration: %w", err))
+		return nil, b.configurationError(usagef("invalid configuration: %w", err), loaded.Dir)
 	}
 
 	if b.dir == "" {

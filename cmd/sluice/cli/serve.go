@@ -39,7 +39,7 @@ that runs in a terminal without TLS.`,
 
 			b := broker{dir: data, log: e.logger(false), reread: e.rereader(args, overrides, data), underSystemd: e.underSystemd()}
 			if b.layers, err = e.layers(args, overrides); err != nil {
-				return b.configurationError(err)
+				return b.configurationError(err, "")
 			}
 			return e.serve(b)
 		},

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/kafkaproto/isolate"
 	"github.com/sluicelog/sluice/kafkaproto/ports"
 )
@@ -168,15 +169,35 @@ func TestServiceGivesUpOnlyIfARetryCannotHelp(t *testing.T) {
 	offline(t).expectExit(exitUsage, late, "", "serve --override "+strings.Join(provided, " --override "))
 }
 
+// withBindMount returns a command that runs its arguments in a mount namespace with one more mount.
+func withBindMount(t *testing.T, source, point string) []string {
+	t.Helper()
+	within := []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" "$1" && shift && exec "$@"`, source, point}
+	if out, err := exec.Command(within[0], append(within[1:], "true")...).CombinedOutput(); err != nil {
+		isolate.SkipUnlessRequired(t, "cannot mount: %v: %s", err, out)
+	}
+	return within
+}
+
+// TestServiceRetriesUntilItsVolumeIsMounted includes a value that only a new data directory rejects.
+func TestServiceRetriesUntilItsVolumeIsMounted(t *testing.T) {
+	if mounts.Read().InContainer(mounts.HasEngineMarker()) {
+		t.Skip("the broker ignores the fstab of a container")
+	}
+
+	point := t.TempDir()
+	within := withBindMount(t, offline(t).inputFile("/dev/sdz "+point+" ext4 nofail 0 2\n"), "/etc/fstab")
+	for _, rack := range []string{"a", "$ZONE"} {
+		startUnit(t, within, "log.dirs="+point+"/data", "broker.rack="+rack).exits(exitFailed, "is not mounted")
+	}
+}
+
 func TestServiceRefusesPrivateTmp(t *testing.T) {
 	private := filepath.Join(t.TempDir(), "systemd-private-0-sluice.service-0", "tmp")
 	point, err := os.MkdirTemp("/tmp", "sluice-test-")
 	must(t, errors.Join(err, os.MkdirAll(private, 0o755)))
 	t.Cleanup(func() { os.RemoveAll(point) })
-	within := []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" "$1" && shift && exec "$@"`, private, point}
-	if out, err := exec.Command(within[0], append(within[1:], "true")...).CombinedOutput(); err != nil {
-		isolate.SkipUnlessRequired(t, "cannot mount: %v: %s", err, out)
-	}
+	within := withBindMount(t, private, point)
 
 	for _, setting := range []string{"log.dirs=", "sluice.wal.dir=", "sluice.remote.url=file://", "sluice.audit.log.file="} {
 		startUnit(t, within, setting+point+"/x").exits(exitUsage, "PrivateTmp=")

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/controller/config"
@@ -138,9 +139,18 @@ func readOnlyAdvice(static *config.Static, dataDir string, err error) string {
 }
 
 // configurationError adapts an error about the configuration to systemd, which does not restart the unit after status 2.
-// A file that cannot be read may be on a volume that is mounted late, so that is no reason to give up.
-func (b *broker) configurationError(err error) error {
-	if !b.underSystemd || failedPath(err) == "" {
+// A file that cannot be read may be on a volume that is mounted late, so that is no reason to give up. Neither is
+// an unmounted data directory, because one that has data turns some errors into warnings. dataDir is empty if unknown.
+func (b *broker) configurationError(err error, dataDir string) error {
+	if !b.underSystemd {
+		return err
+	}
+	if dataDir != "" {
+		if _, unmounted := datadir.CheckMounts(dataDir, ""); unmounted != nil {
+			return &exitError{exitFailed, errors.Join(err, unmounted)}
+		}
+	}
+	if failedPath(err) == "" {
 		return err
 	}
 
