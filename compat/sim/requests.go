@@ -49,6 +49,7 @@ func (c *connection) Write(b []byte) (int, error) {
 }
 
 func (*connection) Close() error                     { return nil }
+func (*connection) LocalAddr() net.Addr              { return &net.UnixAddr{Name: "broker"} }
 func (*connection) RemoteAddr() net.Addr             { return &net.UnixAddr{Name: "client"} }
 func (*connection) SetReadDeadline(time.Time) error  { return nil }
 func (*connection) SetWriteDeadline(time.Time) error { return nil }
