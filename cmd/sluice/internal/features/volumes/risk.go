@@ -83,6 +83,9 @@ type layout struct {
 	inputs []string
 }
 
+// unitMarker is a mount point in each system service that has a mount namespace.
+const unitMarker = "/run/systemd/incoming"
+
 var (
 	// macOS has the first two below /private.
 	temporaryDirs = []string{"/tmp", "/var/tmp", "/private/tmp", "/private/var/tmp"}
@@ -118,7 +121,7 @@ func (l layout) causeAt(at string) Cause {
 	inTemporary := slices.ContainsFunc(temporaryDirs, func(dir string) bool { return mounts.Within(m.Mountpoint, dir) })
 
 	switch {
-	case inTemporary && privateTmpRoot.MatchString(m.Root):
+	case inTemporary && (privateTmpRoot.MatchString(m.Root) || l.isUnitMemory(m)):
 		return PrivateTemporary
 	case slices.Contains(memoryTypes, m.FSType):
 		return Memory
@@ -132,6 +135,16 @@ func (l layout) causeAt(at string) Cause {
 		return PodDirectory
 	}
 	return 0
+}
+
+// isUnitMemory reports whether a mount is a tmpfs that only this unit has, as with PrivateTmp=disconnected. Newer versions of
+// systemd also use that for PrivateTmp=yes in a unit without default dependencies, such as the packaged one.
+//
+// What a unit inherits from the host is a slave of the host's mount. The mount at unitMarker shows that this holds here.
+func (l layout) isUnitMemory(m *mounts.Mount) bool {
+	isInherited := func(m *mounts.Mount) bool { return strings.Contains(m.Optional, "master:") }
+	marker := l.table.Holding(unitMarker)
+	return m.FSType == "tmpfs" && !isInherited(m) && marker.Mountpoint == unitMarker && isInherited(marker)
 }
 
 // isStoredIn is mounts.Within for the places on the disk. It sees through bind mounts, and excludes a volume that is mounted

@@ -31,6 +31,15 @@ const (
 313 300 8:1 /var/tmp/systemd-private-5d1c-sluice.service-b0WmZk/tmp /var/tmp rw,relatime shared:163 master:1 - ext4 /dev/sda1 rw
 314 300 8:1 /var/lib/sluice /var/lib/sluice rw,relatime shared:164 master:1 - ext4 /dev/sda1 rw
 `
+	// unitWithHostTmp is a sandbox without PrivateTmp=.
+	unitWithHostTmp = `300 250 8:1 / / ro,relatime shared:150 master:1 - ext4 /dev/sda1 rw
+301 300 0:22 / /run ro,nosuid,nodev shared:151 master:5 - tmpfs tmpfs rw,mode=755
+302 301 0:22 /systemd/propagate/sluice.service /run/systemd/incoming ro,nosuid,nodev master:5 - tmpfs tmpfs rw,mode=755
+311 300 0:33 / /tmp rw,nosuid,nodev shared:161 master:21 - tmpfs tmpfs rw
+`
+	ownTmp    = "312 311 0:90 / /tmp rw,nodev shared:162 - tmpfs tmpfs rw,nr_inodes=1048576\n"
+	ownVarTmp = "313 300 0:90 /var-tmp /var/tmp rw,nodev shared:163 - tmpfs tmpfs rw,nr_inodes=1048576,mode=700\n"
+
 	container = `500 400 0:60 / / rw,relatime master:200 - overlay overlay rw,lowerdir=/l/A:/l/B,upperdir=/$ID/diff,workdir=/$ID/work
 501 500 0:63 / /proc rw,nosuid,nodev,noexec,relatime - proc proc rw
 502 500 0:64 / /dev rw,nosuid - tmpfs tmpfs rw,size=65536k,mode=755
@@ -91,6 +100,11 @@ func TestRisks(t *testing.T) {
 		{name: "the unit's /var/tmp", table: inUnit, data: "/var/tmp/data", want: PrivateTemporary},
 		{name: "the unit's log in /tmp", table: inUnit, data: image, wal: "/tmp/wal", want: PrivateTemporary},
 		{name: "BindPaths into the unit's /tmp", table: inUnit + "315 312 8:16 / /tmp/data rw - xfs /dev/sdb rw\n", data: "/tmp/data"},
+		{name: "a disconnected /tmp", table: unitWithHostTmp + ownTmp, data: "/tmp/data", want: PrivateTemporary},
+		{name: "a disconnected /var/tmp", table: unitWithHostTmp + ownVarTmp, data: "/var/tmp/data", want: PrivateTemporary},
+		{name: "the host's /tmp in a unit", table: unitWithHostTmp, data: "/tmp/data", want: Memory},
+		{name: "a host without propagation", table: strings.ReplaceAll(unitWithHostTmp, "master:", "shared:"), data: "/tmp/data", want: Memory},
+		{name: "--tmpfs /tmp", table: inDocker + "530 500 0:80 / /tmp rw - tmpfs tmpfs rw\n", data: "/tmp/data", want: Memory},
 
 		{name: "docker run", table: inDocker + anonymous, data: image},
 		{name: "a named volume", table: inDocker + namedVolume(image), data: image},
