@@ -10,6 +10,9 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 )
 
+// sharedSpace is the range of RFC 6598, which pod networks and VPNs use like a private one.
+var sharedSpace = net.IPNet{IP: net.IP{100, 64, 0, 0}, Mask: net.CIDRMask(10, 32)}
+
 // surroundings is what a broker knows of the network between it and its clients.
 type surroundings struct {
 	gateway     net.IP // nil if there is no default route
@@ -37,7 +40,7 @@ func (s surroundings) hostFor(bound string, client, local net.IP) string {
 	ip := net.ParseIP(bound)
 	namesAddress := ip != nil && !ip.IsUnspecified()
 	namesHost := ip == nil && bound != ""
-	fromInternet := local.IsPrivate() && client.IsGlobalUnicast() && !client.IsPrivate()
+	fromInternet := local.IsPrivate() && client.IsGlobalUnicast() && !client.IsPrivate() && !sharedSpace.Contains(client)
 
 	switch {
 	case local.IsLoopback() || namesAddress: // "localhost" may resolve to ::1 where the listener has only IPv4.

@@ -23,6 +23,7 @@ func TestHostForClient(t *testing.T) {
 		{name: "a virtual machine's host and a name", bound: "a", client: gateway, local: own, want: "a"},
 		{name: "a public name", bound: "a.example", client: "203.0.113.5", local: own, want: "a.example"},
 		{name: "a client that may not know the name", bound: "a", client: neighbor, local: own, want: own},
+		{name: "a pod or a VPN in the shared range", bound: "a", client: "100.96.1.7", local: own, want: own},
 		{name: "loopback", bound: "localhost", client: "127.0.0.1", local: "127.0.0.1", want: "127.0.0.1"},
 	} {
 		s := surroundings{gateway: net.ParseIP(gateway), inContainer: c.inContainer}
