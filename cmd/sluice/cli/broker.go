@@ -31,6 +31,8 @@ type broker struct {
 	layers []config.Layer
 	dir    string // "": where the configuration says
 	log    *slog.Logger
+	// files are the paths of the configuration files.
+	files []string
 	// defaultDir is true if neither a flag nor a setting names the data directory.
 	defaultDir bool
 	// ready is called once clients can connect; nil shows serve's first screen.
@@ -171,7 +173,7 @@ func (e *env) settings(b *broker) (*config.Static, error) {
 // prepare checks the directories before the first write, and returns the warnings about them.
 func (b *broker) prepare(static *config.Static) (risks []volumes.Risk, err error) {
 	if !b.temporary {
-		risks = volumes.Survey(static, b.dir, b.defaultDir)
+		risks = volumes.Survey(static, b.dir, b.defaultDir, b.files...)
 	}
 	if i := slices.IndexFunc(risks, volumes.Risk.Fatal); i >= 0 {
 		return nil, usagef("%s", risks[i])

@@ -37,7 +37,7 @@ that runs in a terminal without TLS.`,
 			}
 			defer func() { e.notifyExit(err) }()
 
-			b := broker{dir: data, log: e.logger(false), reread: e.rereader(args, overrides, data), underSystemd: e.underSystemd()}
+			b := broker{files: args, dir: data, log: e.logger(false), reread: e.rereader(args, overrides, data), underSystemd: e.underSystemd()}
 			if b.layers, err = e.layers(args, overrides); err != nil {
 				return b.configurationError(err, "")
 			}

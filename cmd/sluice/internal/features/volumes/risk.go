@@ -79,7 +79,7 @@ type layout struct {
 	places []Place
 	// defaultDir is true if no setting or flag names the data directory.
 	defaultDir bool
-	// inputs are the other paths that the settings name, and the mount points that are files.
+	// inputs are the configuration files, the other paths that the settings name, and the mount points that are files.
 	inputs []string
 }
 

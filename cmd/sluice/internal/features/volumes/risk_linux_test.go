@@ -74,6 +74,15 @@ func namedVolume(at string) string {
 	return fmt.Sprintf("%d 500 8:1 /var/lib/docker/volumes/shop_data/_data %s rw,relatime - ext4 /dev/sda1 rw\n", 600+len(at), at)
 }
 
+func parseTable(t *testing.T, text string) mounts.Table {
+	t.Helper()
+	table, err := mountinfo.GetMountsFromReader(strings.NewReader(strings.ReplaceAll(text, "$ID", strings.Repeat("3f", 32))), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table
+}
+
 func TestRisks(t *testing.T) {
 	const image = "/var/lib/sluice" // the default directory
 	for _, c := range []struct {
@@ -131,12 +140,9 @@ func TestRisks(t *testing.T) {
 			table: inPod + "530 500 259:1 /var/lib/containerd/io.containerd.grpc.v1.cri/containers/$ID/volumes/$ID /var/lib/sluice rw - xfs /dev/nvme0n1p1 rw\n",
 		},
 	} {
-		table, err := mountinfo.GetMountsFromReader(strings.NewReader(strings.ReplaceAll(c.table, "$ID", strings.Repeat("3f", 32))), nil)
-		if err != nil {
-			t.Fatalf("%s: %v", c.name, err)
-		}
+		table := parseTable(t, c.table)
 		l := layout{
-			table: table, inContainer: mounts.Table(table).InContainer(false),
+			table: table, inContainer: table.InContainer(false),
 			places: []Place{{Path: c.data}}, defaultDir: c.data == image, inputs: []string{c.input},
 		}
 		if c.wal != "" {
@@ -185,5 +191,20 @@ func TestSurveyCoversEveryPlaceThroughLinks(t *testing.T) {
 	}
 	if got := survey(map[string]string{"sluice.data.ephemeral": "true"}); len(got) > 0 {
 		t.Errorf("accepted, but got %v", got)
+	}
+}
+
+func TestVolumeWithTheConfigurationIsUsed(t *testing.T) {
+	static, _, err := config.NewStatic()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	table := parseTable(t, inDocker+anonymous+namedVolume("/conf"))
+	for file, want := range map[string]int{"/conf/server.properties": 0, "/elsewhere/server.properties": 1} {
+		l := layout{table: table, inContainer: true, places: []Place{{Path: "/var/lib/sluice"}}, inputs: inputsOf(static, nil, []string{file})}
+		if got := l.risks(); len(got) != want {
+			t.Errorf("with %s: got %v", file, got)
+		}
 	}
 }

@@ -11,15 +11,15 @@ import (
 )
 
 // Survey returns the risks of the places that a node writes to, unless sluice.data.ephemeral accepts them. defaultDir is true
-// if no setting or flag names the data directory. It creates nothing.
-func Survey(static *config.Static, dataDir string, defaultDir bool) []Risk {
+// if no setting or flag names the data directory. A volume that holds one of the configuration files is in use. It creates nothing.
+func Survey(static *config.Static, dataDir string, defaultDir bool, files ...string) []Risk {
 	if static.Get("sluice.data.ephemeral") == "true" {
 		return nil
 	}
 
 	l := layout{table: mounts.Read(), places: placesOf(static, dataDir), defaultDir: defaultDir}
 	if l.inContainer = l.table.InContainer(mounts.HasEngineMarker()); l.inContainer {
-		l.inputs = inputsOf(static, l.table)
+		l.inputs = inputsOf(static, l.table, files)
 	}
 	return l.risks()
 }
@@ -57,7 +57,10 @@ func resolve(name string) string {
 	return filepath.Join(existing, rest)
 }
 
-func inputsOf(static *config.Static, table mounts.Table) (inputs []string) {
+func inputsOf(static *config.Static, table mounts.Table, files []string) (inputs []string) {
+	for _, name := range files {
+		inputs = append(inputs, resolve(name))
+	}
 	for _, key := range static.Names() {
 		value, _, _ := static.Lookup(key)
 		if k, known := config.BrokerKey(key); known && !k.Inert && k.Type == config.String && filepath.IsAbs(value) {
