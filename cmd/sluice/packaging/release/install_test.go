@@ -95,6 +95,12 @@ func TestDeb(t *testing.T) {
 	packageLifecycle(t, h, dpkg("--install", "/sluice.deb"), dpkg("--purge", "sluice"))
 }
 
+// TestLintian accepts no error or warning, except those that linux/lintian-overrides explains.
+func TestLintian(t *testing.T) {
+	t.Parallel()
+	tool(t, "lintian", "--fail-on", "error,warning", "--tag-display-limit", "3", artifact(t, ".deb"))
+}
+
 func TestRPM(t *testing.T) {
 	t.Parallel()
 	h := newSystem(t)
@@ -140,7 +146,7 @@ func packageLifecycle(t *testing.T, h *host, install, remove func()) {
 func startUnit(t *testing.T, h host) (stop func()) {
 	unit := make(map[string]string)
 	for _, m := range regexp.MustCompile(`(?m)^(\w+)=(.*)`).FindAllStringSubmatch(read(t, h.root+"/usr/lib/systemd/system/sluice.service"), -1) {
-		unit[m[1]] = m[2]
+		unit[m[1]] = strings.TrimSpace(unit[m[1]] + " " + m[2])
 	}
 	for dir := range strings.FieldsSeq(unit["StateDirectory"]) {
 		h.run("install", "-d", "-o", unit["User"], "-m", unit["StateDirectoryMode"], "/var/lib/"+dir)
@@ -151,7 +157,7 @@ func startUnit(t *testing.T, h host) (stop func()) {
 	defer socket.Close()
 	check(t, os.Chmod(h.root+"/notify", 0o666))
 	h.user = h.run("id", "-u", unit["User"]) + ":" + h.run("id", "-g", unit["User"])
-	h.env = []string{unit["Environment"], "NOTIFY_SOCKET=/notify"}
+	h.env = append(strings.Fields(unit["Environment"]), "NOTIFY_SOCKET=/notify")
 	stop = h.start(strings.Fields(unit["ExecStart"])...)
 	socket.SetReadDeadline(time.Now().Add(time.Minute))
 	for message := make([]byte, 1024); !strings.Contains(string(message), "READY=1"); {

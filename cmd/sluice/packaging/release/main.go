@@ -107,7 +107,15 @@ func buildAll(s source, platforms []platform) (artifacts, error) {
 // add packages one platform. The names in prefix are relative to an installation prefix such as /usr.
 func (a artifacts) add(s source, b build, prefix tree) (err error) {
 	name := fmt.Sprintf("sluice_%s_%s_%s", b.version, b.platform.os, b.platform.arch)
-	if a[name+".tar.gz"], err = prefix.under(name).tarGzip(b.time); err != nil || b.platform.os != "linux" {
+	archived := prefix
+	if b.platform.os == "linux" {
+		service, err := archivedService(s)
+		if err != nil {
+			return err
+		}
+		archived = slices.Concat(prefix, service)
+	}
+	if a[name+".tar.gz"], err = archived.under(name).tarGzip(b.time); err != nil || b.platform.os != "linux" {
 		return err
 	}
 	for format := range packagers {

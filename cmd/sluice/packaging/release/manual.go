@@ -49,7 +49,7 @@ func manPages(b build, command []string) (tree, error) {
 	name := strings.Join(append([]string{"sluice"}, command...), "-")
 	body, subcommands := manBody(name, string(help))
 	page := fmt.Appendf(nil, ".TH %s 1 %s Sluice\n.nh\n.ad l\n%s", strings.ToUpper(name), b.time.Format(time.DateOnly), body)
-	pages := tree{{name: "share/man/man1/" + name + ".1.gz", data: compress(page)}}
+	pages := tree{{name: "share/man/man1/" + name + ".1.gz", data: compressDocument(page)}}
 	for _, sub := range subcommands {
 		more, err := manPages(b, append(slices.Clone(command), sub))
 		if err != nil {

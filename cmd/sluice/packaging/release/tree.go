@@ -83,13 +83,16 @@ func (t tree) tarGzip(modified time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return compress(data), nil
+	return compress(data, gzip.DefaultCompression), nil
 }
 
-func compress(data []byte) []byte {
+// compressDocument compresses a man page or a changelog as Debian's policy requires.
+func compressDocument(data []byte) []byte { return compress(data, gzip.BestCompression) }
+
+func compress(data []byte, level int) []byte {
 	var out bytes.Buffer
-	w := gzip.NewWriter(&out)
-	_, _ = w.Write(data) // Writes to a buffer cannot fail.
+	w, _ := gzip.NewWriterLevel(&out, level) // The levels are gzip's constants.
+	_, _ = w.Write(data)                     // Writes to a buffer cannot fail.
 	_ = w.Close()
 	return out.Bytes()
 }
