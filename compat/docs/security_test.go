@@ -49,11 +49,12 @@ type check struct {
 
 func checklist(t *testing.T) (checks []check) {
 	text, err := os.ReadFile(filepath.Join(root, "docs/operate/checklist.md"))
-	for _, row := range regexp.MustCompile("\\| `(sluice [^`]*)` \\| `([^|]*)` \\|").FindAllStringSubmatch(string(text), -1) {
+	page := strings.NewReplacer("sudo -u sluice ", "", "/etc/sluice/server.properties", "server-1.properties").Replace(string(text))
+	for _, row := range regexp.MustCompile("\\| `(sluice [^`]*)` \\| `([^|]*)` \\|").FindAllStringSubmatch(page, -1) {
 		wanted, unwanted, _ := strings.Cut(row[2], "`, but not `")
-		checks = append(checks, check{strings.ReplaceAll(row[1], "server.properties", "server-1.properties"), unwanted, strings.Split(wanted, "`, `")})
+		checks = append(checks, check{row[1], unwanted, strings.Split(wanted, "`, `")})
 	}
-	if rows := strings.Count(string(text), "| `sluice "); len(checks) < 9 || len(checks) != rows {
+	if rows := strings.Count(page, "| `sluice "); len(checks) < 9 || len(checks) != rows {
 		t.Fatalf("found %d checks in %d rows: %v", len(checks), rows, err)
 	}
 	return checks
@@ -118,6 +119,7 @@ func clusterGuide(t *testing.T, page string, least int) (string, []block) {
 		}
 		return free[port]
 	}))
+	blocks = slices.DeleteFunc(blocks, func(b block) bool { return strings.HasPrefix(b.note, "not run:") })
 	if len(blocks) < least {
 		t.Fatalf("found %d blocks", len(blocks))
 	}
