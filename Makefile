@@ -314,8 +314,8 @@ site: $(ZENSICAL)/installed ## the manual as a static website with search, in bi
 dist: ## archives, deb, rpm, images and the Helm chart, in dist/ (PLATFORMS=linux/amd64,darwin/arm64)
 	$(GO) -C cmd/sluice/packaging/release run . -platforms "$(PLATFORMS)"
 
-dist-test: ## install and run the host's packages, image and chart (as root; needs the tools in docs/contributing/testing.md)
-	PATH="$$PATH:$(HELM)/bin:$(KUBERNETES)/bin:$(PROMETHEUS)/usr/bin" $(GO) -C cmd/sluice/packaging/release test -vet=off -count=1 -parallel 4 -timeout 20m .
+dist-test: ## install and run the host's packages, also under systemd, and the image and chart (as root; needs the tools in docs/contributing/testing.md)
+	PATH="$$PATH:$(HELM)/bin:$(KUBERNETES)/bin:$(PROMETHEUS)/usr/bin" $(GO) -C cmd/sluice/packaging/release test -vet=off -count=1 -parallel 4 -timeout 40m .
 
 clean: ## remove build output
 	rm -rf bin dist
