@@ -31,8 +31,8 @@ func TestMachinesRunTheArchive(t *testing.T) {
 		{name: "panic", check: restartsAfterPanic},
 		{name: "journal", settings: "no.such.setting=1", check: logsPriorities},
 		{name: "wrong setting", settings: "num.partitions=three", check: staysFailed("num.partitions")},
-		{name: "private tmp", settings: "log.dirs=/tmp/kraft-combined-logs", check: refusesToStart("/tmp/kraft-combined-logs")},
-		{name: "private var tmp", settings: "sluice.wal.dir=/var/tmp/wal", check: refusesToStart("/var/tmp/wal")},
+		{name: "private tmp", settings: "log.dirs=/tmp/kraft-combined-logs", check: staysFailed("/tmp/kraft-combined-logs")},
+		{name: "private var tmp", settings: "sluice.wal.dir=/var/tmp/wal", check: staysFailed("/var/tmp/wal")},
 		{name: "read-only directory", settings: "log.dirs=/srv/data", check: refusesToStart("ReadWritePaths=")},
 		{name: "late name and address", settings: "listeners=PLAINTEXT://late:9092", check: waitsForAddress},
 	} {
@@ -72,7 +72,7 @@ func restartsAfterPanic(t *testing.T, m *machine) {
 
 func logsPriorities(t *testing.T, m *machine) {
 	m.run("sudo systemctl start sluice")
-	warnings := "sudo " + readPage(t, "operate/deploy.md").span("journalctl")
+	warnings := "sudo " + readPage(t, "operate/monitor.md").span("journalctl")
 	m.await(warnings + " | grep no.such.setting")
 
 	if log := m.run(warnings); strings.Contains(log, `"level":"INFO"`) {
