@@ -94,6 +94,7 @@ func TestMachinesFollowTheManual(t *testing.T) {
 	s.createTopic()
 	a.await("systemctl is-active application")
 	followChecklist(t, a)
+	contains(t, a.run("sudo sed s/=:9093/=a:9093/ "+configFile+" >named.properties; sudo sluice config lint named.properties"), "127.0.1.1")
 
 	s.ledger.during(func() {
 		b.powerOff()
