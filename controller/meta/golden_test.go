@@ -34,6 +34,9 @@ func TestGoldenRecordFields(t *testing.T) {
 	})
 }
 
+// storedWhileUnknown is a setting without effect that releases up to 0.10 store as an unknown name, so it needs no level.
+const storedWhileUnknown = "replica.alter.log.dirs.io.max.bytes.per.second"
+
 // TestGoldenSettings pins the settings that the metadata can store at each level.
 func TestGoldenSettings(t *testing.T) {
 	schematest.Pin(t, "settings.txt", func(level feature.Level) []string {
@@ -49,7 +52,7 @@ func TestGoldenSettings(t *testing.T) {
 			}
 		}
 		for _, key := range config.BrokerKeys() {
-			if !key.ReadOnly() && feature.Level(key.FeatureLevel) <= level {
+			if !key.ReadOnly() && key.Name != storedWhileUnknown && feature.Level(key.FeatureLevel) <= level {
 				lines = append(lines, fmt.Sprint("broker ", key.Name, " ", key.Type))
 			}
 		}
