@@ -3,6 +3,8 @@ package placement
 import (
 	"cmp"
 	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // exchange is a change for balance: p's replica goes from one broker to the other, and q's, if there
@@ -56,15 +58,16 @@ func (w *work) balance() {
 			h := Held{
 				Why: WhyNoMove, Broker: s.n.ID, Measure: s.m, Value: s.n.load[s.m], Mean: w.mean[s.m],
 			}
-			before := len(w.plan.Moves)
+			before := len(w.plan.Moves) + len(w.queue)
 			if (s.m == Leaders && w.reorder(s, patient)) || (!patient && w.even(s, &h.Refused)) {
-				if len(w.plan.Moves) > before {
+				if len(w.plan.Moves)+len(w.queue) > before {
 					clear(stuck) // what did not help before may help now
 				}
 				continue
 			}
 			stuck[s] = h
 		}
+		w.allow(len(w.takeQueue()) == 0, w.moves)
 		for _, m := range ms {
 			for _, n := range w.nodes {
 				if h, ok := stuck[spot{n, m}]; ok {
@@ -184,17 +187,53 @@ func (w *work) hopeless(from, to *node, m Measure, refused *Refused) bool {
 
 // carry puts an exchange into the plan; where the limits have no room, or its partition is still moving, it only says so.
 func (w *work) carry(x exchange, m Move) {
-	moves := 1
-	if x.q != nil {
-		moves = 2
-	}
-	if !w.allow(x.p.still(), w.moves) || !w.fits(moves, x.bytes()) {
+	forth := replaced(x.p.Replicas, x.from.ID, x.to.ID)
+	copies := 1 + oneIf(x.q != nil)
+	inPlan := w.optional == 0 || w.optional+copies <= w.limits.Moves
+	if !w.allow(x.p.still() && inPlan, w.moves) {
 		return // w.limited ends the search
 	}
-	w.put(x.p, replaced(x.p.Replicas, x.from.ID, x.to.ID), m)
-	if x.q != nil {
-		w.put(x.q, replaced(x.q.Replicas, x.to.ID, x.from.ID), m)
+
+	if x.q == nil && w.postpones(x, forth, m) {
+		w.relist(x.p, forth)
+		w.enqueue(queued{p: x.p, to: forth})
+		return
 	}
+	if !w.fits(x.p, forth) {
+		return
+	}
+
+	var back []kafkaproto.NodeID
+	if x.q != nil {
+		back = replaced(x.q.Replicas, x.to.ID, x.from.ID)
+		if !w.allow(len(w.queue) == 0, w.moves) || !w.fits(x.q, back) {
+			return
+		}
+	}
+
+	w.optional += copies
+	w.put(x.p, forth, m)
+	if x.q != nil {
+		w.put(x.q, back, m)
+	}
+}
+
+// postpones reports whether the move of one replica for the totals waits, while the plan goes on as if it were made. Other
+// senders and receivers then get their moves. A move also waits if it helps only after one that waits.
+func (w *work) postpones(x exchange, to []kafkaproto.NodeID, m Move) bool {
+	if m.Cause != CauseUneven {
+		return false
+	}
+
+	depends := slices.ContainsFunc(w.queue, func(q queued) bool {
+		return slices.Contains(missing(q.to, q.from), x.from.ID) || slices.Contains(missing(q.from, q.to), x.to.ID)
+	})
+	if !depends && w.admits(x.p, to) {
+		return false
+	}
+
+	w.allow(len(w.queue) < w.limits.Moves, w.moves) // looks no further
+	return true
 }
 
 // rule is what an exchange has to do: make a measure more even. A strict one makes all of them
@@ -275,7 +314,7 @@ func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
 		x.price = w.copyPrice(&x, v, r.Measure)
 	}
 
-	x.awaited = r.Measure == Replicas && x.p.Leader >= 0 && x.sharesWrites()
+	x.awaited = r.Measure == Replicas && x.p.Leader >= 0 && !x.p.Overdue && x.sharesWrites()
 	if (best.p == nil || x.price.compare(&best.price) < 0) && w.permits(&x, v, lowers, last, refused) {
 		*best = x
 	}
@@ -289,6 +328,8 @@ func (w *work) permits(x *exchange, v load, useful bool, last Measure, refused *
 	case (!x.p.still() && !x.awaited) || (x.q != nil && !x.q.still()):
 		refused.Busy++
 	case !x.to.holds(x.p, floor) || x.q != nil && !x.from.holds(x.q, floor):
+		refused.Space++
+	case !w.leavesRoom(x.from, x.to, int64(v[Bytes])) || !w.leavesRoom(x.to, x.from, -int64(v[Bytes])):
 		refused.Space++
 	case !useful:
 		refused.TooBig++

@@ -112,6 +112,9 @@ func (n *node) spared() bool { return n != nil && n.Saturated > 0 && n.Saturated
 // accountMoves applies the reassignments under way to the disks. A broker that is being copied to sheds nothing for
 // that reason alone, because a part of the copy is counted twice.
 func (w *work) accountMoves() {
+	for _, n := range w.nodes {
+		n.reportedFree = n.Disk.Free + n.Disk.Freeing
+	}
 	for _, p := range w.parts {
 		for _, id := range p.Removing {
 			if n := w.byID[id]; n != nil {
@@ -125,9 +128,10 @@ func (w *work) accountMoves() {
 		}
 	}
 	for _, p := range w.parts {
-		for _, id := range p.Adding {
+		for _, id := range slices.Concat(p.Adding, p.Rebuilding) {
 			if n := w.byID[id]; n != nil {
 				n.Disk.Free -= p.Bytes
+				n.incoming += p.Bytes
 			}
 		}
 	}
@@ -139,19 +143,22 @@ func (w *work) shed() {
 	slices.SortStableFunc(full, func(a, b *node) int { return cmp.Compare(a.Disk.room(0), b.Disk.room(0)) })
 	for _, n := range full {
 		w.redirect(n)
-		planned := len(w.plan.Moves)
+		relieved := false
 		for n.surplus > 0 {
 			p, to := w.toShed(n)
 			if p == nil {
 				break
 			}
-			if !w.fits(1, p.Bytes) {
-				return
+
+			relieved = true
+			next := replaced(p.Replicas, n.ID, to.ID)
+			if !w.fits(p, next) {
+				break
 			}
-			w.put(p, replaced(p.Replicas, n.ID, to.ID), Move{Cause: CauseSpace, Broker: n.ID})
+			w.put(p, next, Move{Cause: CauseSpace, Broker: n.ID})
 			n.surplus -= p.Bytes
 		}
-		if len(w.plan.Moves) == planned && !w.disks.uniform {
+		if !relieved && !w.disks.uniform {
 			w.hold(Held{Why: WhyNoSpace, Broker: n.ID, Partitions: len(n.on)})
 			w.shedLeaders(n)
 		}
@@ -159,7 +166,7 @@ func (w *work) shed() {
 }
 
 // redirect sends elsewhere the replicas that are being copied to n. Those reassignments may never finish, and they
-// count against the limits already.
+// count against the limits already. The balancer's own moves for balance are taken back if no other broker has room.
 func (w *work) redirect(n *node) {
 	for _, p := range slices.Clone(n.on) {
 		if p.touched || !p.Moving || p.Leader < 0 || !slices.Contains(p.Adding, n.ID) {
@@ -167,8 +174,18 @@ func (w *work) redirect(n *node) {
 		}
 		if to := w.refuge(p, n); to != nil {
 			w.put(p, replaced(p.Replicas, n.ID, to.ID), Move{Cause: CauseSpace, Broker: n.ID})
+		} else if p.Automatic && p.revertible() && w.urgency(p.Removing) == 0 && w.endangers(p, n) {
+			w.revert(p, Move{Cause: CauseStopped, Broker: n.ID})
 		}
 	}
+}
+
+// endangers reports whether an optional copy to a shedding broker is one that no plan would start again.
+func (w *work) endangers(p *part, n *node) bool {
+	if w.shared(p.Replicas) < w.shared(p.original()) {
+		return !n.keeps(stopBelow*lowestFloor*w.limits.MinFree, n.reportedFree, 0)
+	}
+	return !w.disks.uniform || n.reportedFree <= 0
 }
 
 // toShed chooses the smallest replica that frees enough, or else the largest, of those that another broker can take.

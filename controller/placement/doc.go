@@ -19,7 +19,11 @@
 //	disks                 brokers report them (balancer.MethodDisk)   DescribeLogDirs
 //	rates, saturation     leaders tell it, and it keeps a history     asks the controller (balancer.Traffic)
 //	how long away         seen by this broker since it started        not known: nobody counts as lost
-//	limits                DefaultLimits, with its settings            DefaultLimits
+//	overdue, automatic    remembered by this broker                   not known: every copy counts
+//	limits                DefaultLimits, with its settings            DefaultLimits, with the brokers' floor
+//
+// Repairs, drains and moves between racks first get their destinations, as if there were no limits (queue.go). Those whose
+// sender and receiver have room then start (lanes.go), and the next plan chooses again for the rest.
 //
 // Leaders go back to their preferred replica without a plan: whoever leads sees to it (replica/engine).
 //
@@ -63,8 +67,13 @@
 //	L9  Of the moves that serve a purpose, the one with the lowest price is made: it keeps its topic spread, and
 //	    interrupts the least traffic. When replicas are evened out, the topics with the most writes reach their shares
 //	    first, and the others wait for them.
-//	L10 A throttled copy may never finish. So one move off a lost broker may exceed the limits while no other is under way,
-//	    and one off a draining broker while neither kind is.
+//	L10 Limits apply to each sender and each receiver. A copy that is overdue, or whose broker is away, does not count.
+//	    A repair may exceed a broker's limits while that broker has no other, and a drain while it has neither kind.
+//	L11 A repair leaves Limits.MinFree of its destination free, with all copies under way counted. A drain, a coordinator's
+//	    topic and a broker that replaces a lost one leave a quarter of that. Such a copy is stopped at half of its floor.
+//	    A copy for balance keeps the floor, or leaves its destination no fuller than its source was.
+//	L12 Each broker's partitions of a topic have different second replicas, as far as their followers permit. The
+//	    followers of a partition that does not move anyway are reordered only if it is AsPlaced.
 //
 // This package starts no goroutine.
 package placement

@@ -13,7 +13,7 @@ import (
 //	orders-3: [1 2 3] -> [4 2 3], copies 1.2 GiB: broker 1 is drained
 func (m Move) String() string {
 	what := "copies " + size(float64(m.Copy))
-	if sameSet(m.From, m.To) {
+	if sameSet(m.From, m.To) || m.Reverts() {
 		what = "copies nothing"
 	}
 	return fmt.Sprintf("%s-%d: %v -> %v, %s: %s", m.Topic, m.Partition.Partition, m.From, m.To, what, m.Reason())
@@ -34,6 +34,12 @@ func (m Move) Reason() string {
 		return "the replicas follow sluice.leader.racks"
 	case CauseLeaderShare:
 		return fmt.Sprintf("broker %d has more than its share of the leaders under sluice.leader.racks", m.Broker)
+	case CauseStopped:
+		return fmt.Sprintf("the copy to broker %d is stopped, because its disk is filling", m.Broker)
+	case CauseReturned:
+		return fmt.Sprintf("broker %d is available again, and keeps its replica", m.Broker)
+	case CauseSuccessor:
+		return fmt.Sprintf("broker %d would take over too many partitions if their leader stopped", m.Broker)
 	case CauseTopic:
 		return leadsOf(m.Broker, m.Spreads, m.Value, m.Mean)
 	}
@@ -118,6 +124,10 @@ func (h Held) String() string {
 		if h.Broker >= 0 {
 			return fmt.Sprintf("broker %d is low on disk space, and no other broker can take its replicas: "+
 				"add a broker or disk space, or lower the retention", h.Broker)
+		}
+		if h.Space > 0 {
+			return fmt.Sprintf("%s reassignment, but no eligible broker has the disk space: add a broker or disk space (%s), "+
+				"or lower sluice.balancer.min.free.percent", counted(h.Partitions, "partition needs", "partitions need"), size(float64(h.Space)))
 		}
 		return fmt.Sprintf("%s reassignment, but no eligible broker has the disk space: add a broker or disk space",
 			counted(h.Partitions, "partition needs", "partitions need"))

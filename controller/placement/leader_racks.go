@@ -86,11 +86,9 @@ func (w *work) gather() {
 			}
 			continue
 		}
-		if !w.fits(1, p.Bytes) {
-			return
-		}
-		w.put(p, replaced(p.Replicas, from, to.ID), Move{Cause: CauseLeaderRack, Broker: from})
+		w.enqueue(queued{p: p, to: replaced(p.Replicas, from, to.ID), move: Move{Cause: CauseLeaderRack, Broker: from}})
 	}
+	w.startQueue()
 
 	if blocked > 0 {
 		w.hold(Held{Why: WhyLeaderRackFull, Broker: -1, Partitions: blocked})
@@ -99,7 +97,8 @@ func (w *work) gather() {
 
 // hasSpaceToLead reports whether a replica of p would fill a disk less than shed would empty it (L5).
 func (w *work) hasSpaceToLead(p *part, n *node) bool {
-	return w.takesLeaders(n) && n.holds(p, w.disks.floor(balanceAbove))
+	return w.takesLeaders(n) && n.holds(p, w.disks.floor(balanceAbove)) &&
+		n.keeps(lowestFloor*w.limits.MinFree, n.Disk.Free, p.Bytes)
 }
 
 // gathering returns the move to an eligible broker that improves the reach of p most, or a nil broker. It never makes more

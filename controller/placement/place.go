@@ -26,6 +26,9 @@ type Broker struct {
 	Disk Disk
 	// Saturated is how long the disk has been unable to keep up with its writes, or 0; for Next.
 	Saturated time.Duration
+	// Spare means that the broker had no replicas while the fenced ones were down already, so it takes their place.
+	// Returned means that it was lost and is back. Both are for Next.
+	Spare, Returned bool
 }
 
 // tier orders brokers by how willingly they are given a replica: lower first. newPlacer adds 2 and 3 for filling disks.
@@ -63,7 +66,8 @@ type Request struct {
 // to the broker that is, in this order: the most available and not filling, in the rack with the fewest replicas of
 // the partition, with the fewest replicas of the topic, with the fewest replicas at all, with the
 // fewest bytes. The one with the fewest leaders leads. With LeaderRacks, the listed racks that have an
-// available broker get a replica first, and the replicas are listed in the order of those racks.
+// available broker get a replica first, and the replicas are listed in the order of those racks. Last, followers change
+// places and partitions, so that the partitions of each leader have as many different successors as possible.
 func Place(brokers []Broker, r Request) [][]kafkaproto.NodeID {
 	p := newPlacer(brokers, r)
 	made := make([][]kafkaproto.NodeID, r.Count)
@@ -75,6 +79,8 @@ func Place(brokers []Broker, r Request) [][]kafkaproto.NodeID {
 		p.lead(replicas)
 		made[n] = replicas
 	}
+
+	p.mixFollowers(r.Have, made)
 	return made
 }
 

@@ -24,6 +24,12 @@ type Partition struct {
 	Adding []kafkaproto.NodeID
 	// Removing are the brokers that lose their replica when the reassignment finishes.
 	Removing []kafkaproto.NodeID
+	// Rebuilding are further replicas that do not hold the data yet. A plan counts them like Adding, but leaves them in place.
+	Rebuilding []kafkaproto.NodeID
+	// Automatic means that the balancer began the reassignment. Overdue means that it takes far longer than it should.
+	Automatic, Overdue bool
+	// AsPlaced means that Place has chosen the order of the replicas, and nothing has changed it since.
+	AsPlaced bool
 
 	Bytes   int64   // of one replica
 	In, Out float64 // bytes per second written, and read by consumers
@@ -40,9 +46,17 @@ type Partition struct {
 
 // Limits bound a plan.
 type Limits struct {
-	Moves    int   // reassignments under way at once, with those that are
-	Bytes    int64 // to be copied at once; a lone move may be larger
-	Reorders int   // changes of the preferred leader at once: they copy nothing
+	// Moves is how many copies a broker sends at once, and how many it receives. It also limits one plan's copies for balance.
+	Moves int
+	// Bytes is how much a broker sends at once, besides its largest copy.
+	Bytes int64
+	// Peers is from how many brokers a broker receives at once, and to how many it sends, apart from small copies. Each
+	// sender has a throttle, so this bounds the receiver's rate. 0 means no limit.
+	Peers int
+	// MinFree is the share of a disk that a repair leaves free for producers. A drain leaves a quarter of that.
+	MinFree float64
+
+	Reorders int // changes of the preferred leader at once: they copy nothing
 	// Tolerance is how far from the mean a broker may be, as a share of it: 0.1. Counts may always
 	// differ by less than one from it.
 	Tolerance float64
@@ -64,7 +78,7 @@ type Limits struct {
 // DefaultLimits is what the controller uses.
 func DefaultLimits() Limits {
 	return Limits{
-		Moves: 20, Bytes: 10 << 30, Reorders: 200, Tolerance: 0.1, SmallBytes: 256 << 20,
+		Moves: 20, Bytes: 10 << 30, Peers: 2, MinFree: 0.2, Reorders: 200, Tolerance: 0.1, SmallBytes: 256 << 20,
 		SmallRate: 5 << 20, Gradual: 10, LostAfter: 30 * time.Minute,
 	}
 }
@@ -108,6 +122,12 @@ const (
 	CauseTopic
 	// CauseTraffic means that a broker has had much more of Rate or Written than the mean for a long time.
 	CauseTraffic
+	// CauseStopped takes back a reassignment, because its destination is filling.
+	CauseStopped
+	// CauseReturned takes back a repair that would put replicas in one rack, because the lost broker has returned.
+	CauseReturned
+	// CauseSuccessor means that a broker would take over too many of one leader's partitions of a topic.
+	CauseSuccessor
 )
 
 // Move is one partition's new replicas.
@@ -125,6 +145,9 @@ type Move struct {
 	// Spreads is the topic that a move with CauseTopic is for. It differs from Topic if the move keeps the totals even.
 	Spreads string
 }
+
+// Reverts reports whether the move takes back a reassignment, and therefore copies nothing.
+func (m Move) Reverts() bool { return m.Cause == CauseStopped || m.Cause == CauseReturned }
 
 // Why is why something does not move.
 type Why int
@@ -164,6 +187,9 @@ type Held struct {
 	// Topic is set with WhyTopic, and together with Partition with WhyHotPartition.
 	Topic     string
 	Partition int32
+	// Space is set with WhyNoSpace if Limits.MinFree holds up a repair or drain. A new broker with so many bytes would
+	// let it finish.
+	Space int64
 }
 
 // Refused counts moves by why they were not made.
@@ -197,11 +223,31 @@ type Plan struct {
 	Held          []Held
 	Before, After []Evenness // of Replicas, Bytes, Leaders; After: when the moves are done
 	Traffic       []Traffic  // by broker id
+	// Unplaced are the partitions that keep a replica on a lost or draining broker for lack of disk space.
+	Unplaced []Unplaced
+	// Crowded are the brokers that repairs and drains, also those that wait, leave with less than Limits.MinFree.
+	Crowded []Crowded
 }
 
-// Next plans the next moves: it repairs what is lost, empties what is drained, relieves nearly full disks,
-// spreads over racks, orders replicas by LeaderRacks, and then evens out totals, topics and traffic. A partition moves at
-// most once in a plan.
+// Unplaced is a partition for which no broker has the disk space.
+type Unplaced struct {
+	Topic     string
+	Partition int32
+	Cause     Cause // CauseLost or CauseDrain
+	// Space is what its new replicas need, together with their part of the floor.
+	Space int64
+}
+
+// Crowded is the free space that a broker will have.
+type Crowded struct {
+	Broker kafkaproto.NodeID
+	Free   int64
+	Share  float64
+}
+
+// Next plans the next moves: it stops harmful copies, repairs what is lost, empties what is drained, relieves nearly full
+// disks, spreads over racks, orders replicas by LeaderRacks, and then evens out totals, topics, traffic and successors. A
+// partition moves at most once in a plan.
 func Next(c Cluster, l Limits) Plan {
 	w := newWork(c, l)
 	w.plan.Before = w.evenness()
@@ -209,6 +255,7 @@ func Next(c Cluster, l Limits) Plan {
 
 	var remarks []Held
 	if w.takers > 0 {
+		w.stop()
 		w.evacuate()
 		w.shed()
 		w.spread()
@@ -242,7 +289,7 @@ func (w *work) refine() (remarks []Held) {
 		return nil
 	}
 
-	for _, step := range []func() []Held{w.copyForTopics, w.evenWritten, w.evenServed} {
+	for _, step := range []func() []Held{w.copyForTopics, w.evenWritten, w.evenServed, w.spreadSuccessors} {
 		if len(w.plan.Moves) > 0 || w.limited {
 			return nil
 		}

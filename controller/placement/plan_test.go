@@ -131,7 +131,7 @@ func carryOut(t tb, c *Cluster, l Limits, plan Plan) {
 	t.Helper()
 	w := newWork(*c, l)
 	seen := map[kafkaproto.PartitionID]bool{}
-	copied, moves, reorders := int64(0), 0, 0
+	reorders, sent, received := 0, map[kafkaproto.NodeID]int{}, map[kafkaproto.NodeID]int{}
 	for _, m := range plan.Moves {
 		at := slices.IndexFunc(c.Partitions, func(p Partition) bool { return p.ID == m.Partition })
 		p := &c.Partitions[at]
@@ -144,7 +144,7 @@ func carryOut(t tb, c *Cluster, l Limits, plan Plan) {
 				t.Fatalf("%+v goes to %d", m, id)
 			}
 			if !slices.Contains(m.From, id) {
-				copied += p.Bytes
+				received[id]++
 			}
 		}
 		if w.takers >= len(m.To) && w.shared(m.To) > max(w.shared(m.From), w.forced(len(m.To))) {
@@ -153,15 +153,18 @@ func carryOut(t tb, c *Cluster, l Limits, plan Plan) {
 		if sameSet(m.From, m.To) {
 			reorders++
 		} else {
-			moves++
+			sent[p.Leader]++
 		}
 		p.Replicas, p.Version = slices.Clone(m.To), p.Version+1
 		if !slices.Contains(m.To, p.Leader) {
 			p.Leader = m.To[0]
 		}
 	}
-	if moves > max(l.Moves, 2) || reorders > l.Reorders || copied > l.Bytes && moves > 2 {
-		t.Fatalf("%d moves, %d reorders, %d bytes", moves, reorders, copied)
+
+	for _, b := range c.Brokers { // An exchange, or an urgent move, may add one.
+		if max(sent[b.ID], received[b.ID]) > l.Moves+1 || reorders > l.Reorders {
+			t.Fatalf("broker %d sends %d copies and receives %d, with %d reorders", b.ID, sent[b.ID], received[b.ID], reorders)
+		}
 	}
 }
 

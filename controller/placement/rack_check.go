@@ -21,7 +21,7 @@ func NewRackCheck(brokers []Broker) RackCheck {
 }
 
 func (c RackCheck) part(racks []string, replicas []kafkaproto.NodeID) *part {
-	return &part{Partition: Partition{Replicas: replicas, LeaderRacks: effectiveRacks(racks, c.brokers)}}
+	return &part{Partition: Partition{Replicas: replicas, LeaderRacks: effectiveRacks(racks, c.brokers)}, topic: &topic{}}
 }
 
 // Adds returns the broker in a listed rack to which Next moves one of the replicas, as soon as no broker is away.

@@ -1,57 +1,250 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// The move of t-0 never finishes, and uses up a limit. Broker 1 is emptied nevertheless, one replica at a time.
-func TestEvacuationOvertakesAStuckMove(t *testing.T) {
+const gib = 1 << 30
+
+// begin marks a partition as on its way from one broker to another, which must be among its replicas.
+func begin(p *Partition, from, to kafkaproto.NodeID) {
+	p.Moving, p.Automatic = true, true
+	p.Adding, p.Removing = ids{to}, ids{from}
+}
+
+func lose(b *Broker) { b.Fenced, b.Away = true, time.Hour }
+
+// copied lists the partitions that a plan begins to copy.
+func copied(plan Plan) (numbers []int32) {
+	for _, m := range plan.Moves {
+		if !sameSet(m.From, m.To) && !m.Reverts() {
+			numbers = append(numbers, m.Partition.Partition)
+		}
+	}
+	slices.Sort(numbers)
+	return numbers
+}
+
+// Broker 1 is drained, and broker 6 alone takes its replicas, because the others are cordoned.
+func TestLimitsOfSendersAndReceivers(t *testing.T) {
+	type replica struct {
+		leader kafkaproto.NodeID
+		bytes  int64
+	}
 	for name, test := range map[string]struct {
-		lost, stuckDrain bool
-		moves            int
-		bytes            int64
+		replicas []replica
+		change   func(c *Cluster)
+		want     []int32
 	}{
-		"drain at the limit of moves": {moves: 1, bytes: 1000},
-		"drain at the limit of bytes": {moves: 20, bytes: 5},
-		"repair":                      {lost: true, moves: 1, bytes: 1000},
-		"repair during a drain":       {lost: true, stuckDrain: true, moves: 1, bytes: 1000},
+		"each sender has a large copy": {replicas: []replica{{2, 200 * gib}, {2, 100 * gib}, {3, 200 * gib}}, want: []int32{0, 2}},
+		"small copies pass a large one": {
+			replicas: []replica{{2, 200 * gib}, {2, 100 * gib}, {2, 4 * gib}, {2, 0}}, want: []int32{2, 3},
+			change: func(c *Cluster) { c.Partitions[0].Replicas = ids{2, 6}; begin(&c.Partitions[0], 1, 6) },
+		},
+		"a receiver has two senders": {replicas: []replica{{2, gib}, {3, 3 * gib}, {4, 2 * gib}, {5, mib}}, want: []int32{1, 2, 3}},
+		"a saturated receiver has one": {
+			replicas: []replica{{2, gib}, {3, 2 * gib}}, want: []int32{1},
+			change: func(c *Cluster) { c.Brokers[5].Saturated = time.Minute },
+		},
+		"overdue copies block no other": {
+			replicas: []replica{{2, 20 * gib}, {3, 20 * gib}, {2, 20 * gib}, {4, 20 * gib}}, want: []int32{2, 3},
+			change: func(c *Cluster) {
+				for i := range 2 {
+					c.Partitions[i].Replicas[1], c.Partitions[i].Overdue = 6, true
+					begin(&c.Partitions[i], 1, 6)
+				}
+			},
+		},
+		"one drain passes the copies for balance": {
+			replicas: []replica{{2, 20 * gib}, {3, 20 * gib}, {4, 30 * gib}, {5, 20 * gib}}, want: []int32{2},
+			change: func(c *Cluster) {
+				for i := range 2 {
+					c.Partitions[i].Replicas[1] = 6
+					begin(&c.Partitions[i], 5, 6)
+				}
+			},
+		},
+		"one repair passes the drains": {
+			replicas: []replica{{2, 20 * gib}, {3, 20 * gib}, {4, 30 * gib}, {5, 20 * gib}}, want: []int32{2},
+			change: func(c *Cluster) {
+				for i := range 2 {
+					c.Partitions[i].Replicas[1], c.Partitions[i+2].Replicas[1] = 6, 9
+					begin(&c.Partitions[i], 1, 6)
+				}
+			},
+		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			l := testLimits()
-			l.Moves = test.moves
-			l.Bytes = test.bytes
+		c := Cluster{Brokers: brokersIn("", "", "", "", "", "")}
+		for i := range 5 {
+			c.Brokers[i].Draining, c.Brokers[i].Cordoned = i == 0, true
+		}
+		for i, r := range test.replicas {
+			c.Partitions = append(c.Partitions, parts(r.bytes, ids{r.leader, 1})...)
+			c.Partitions[i].ID.Partition = int32(i)
+		}
+		if test.change != nil {
+			test.change(&c)
+		}
 
-			c := Cluster{Brokers: brokersIn("", "", "", ""), Partitions: parts(5, ids{2, 3}, ids{2, 1}, ids{3, 1})}
-			c.Brokers[0].Draining = !test.lost
-			c.Brokers[0].Fenced = test.lost
-			c.Brokers[0].Away = time.Hour
-			c.Brokers[3].Draining = test.stuckDrain
-			c.Partitions[0].Moving = true
-			c.Partitions[0].Adding = ids{3}
-			c.Partitions[0].Removing = ids{4}
+		if plan := Next(c, DefaultLimits()); !slices.Equal(copied(plan), test.want) {
+			t.Errorf("%s: want copies of %v:\n%s", name, test.want, tell(plan))
+		}
+	}
+}
 
-			copies := func() []Move {
-				return slices.DeleteFunc(Next(c, l).Moves, func(m Move) bool { return m.Copy == 0 })
+func TestAddedBrokersReceiveLargePartitionsInParallel(t *testing.T) {
+	h := newHistory(t, dice{}, 6, 0)
+	h.limits = DefaultLimits()
+	h.grow("t", 60, 3, 15*gib, 0)
+	h.addBrokers(3)
+	if plan := Next(h.Cluster, h.limits); len(copied(plan)) < 5 {
+		t.Errorf("six brokers could send:\n%s", tell(plan))
+	}
+}
+
+func TestDrainedLeaderSharesTheSending(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("", "", ""), Partitions: parts(20*gib, slices.Repeat([]ids{{1, 2}}, 6)...)}
+	c.Brokers[0].Draining = true
+	if plan := Next(c, DefaultLimits()); len(copied(plan)) != 1 || len(plan.Moves) != 4 || plan.Moves[3].To[0] != 2 {
+		t.Error(tell(plan))
+	}
+}
+
+// filling has a lost broker 1 with ten partitions of 50 bytes, and a broker 3 that stores 600 of 1000 bytes.
+func filling() Cluster {
+	c := Cluster{Brokers: brokersIn("", "", ""), Partitions: parts(50, slices.Repeat([]ids{{2, 1}}, 10)...)}
+	c.Partitions = append(c.Partitions, Partition{Topic: "u", Replicas: ids{3}, Leader: 3, Bytes: 600})
+	c.Brokers[2].Disk = Disk{Total: 1000, Free: 400}
+	lose(&c.Brokers[0])
+	return c
+}
+
+func TestRepairLeavesRoomForProducers(t *testing.T) {
+	first := func(n int32) (numbers []int32) {
+		for i := range n {
+			numbers = append(numbers, i)
+		}
+		return numbers
+	}
+	for name, test := range map[string]struct {
+		change   func(c *Cluster, l *Limits)
+		want     []int32
+		unplaced int
+	}{
+		"a repair":        {func(*Cluster, *Limits) {}, first(4), 6},
+		"a lower floor":   {func(_ *Cluster, l *Limits) { l.MinFree = 0.1 }, first(6), 4},
+		"no floor":        {func(_ *Cluster, l *Limits) { l.MinFree = 0 }, first(7), 3},
+		"a drain":         {func(c *Cluster, _ *Limits) { c.Brokers[0].Draining = true }, first(7), 3},
+		"a spare broker":  {func(c *Cluster, _ *Limits) { c.Brokers[2].Spare = true }, first(7), 3},
+		"a large disk":    {func(c *Cluster, _ *Limits) { scale(c, 16<<30) }, first(4), 6},
+		"other files":     {func(c *Cluster, _ *Limits) { c.Brokers[2].Disk.Total = 100_000 }, first(4), 6},
+		"a rebuild":       {func(c *Cluster, _ *Limits) { c.Partitions[10].Rebuilding, c.Brokers[2].Disk.Free = ids{3}, 1000 }, first(4), 0},
+		"the coordinator": {func(c *Cluster, _ *Limits) { c.Partitions[9].Topic = "__consumer_offsets" }, []int32{0, 1, 2, 9}, 6},
+		"the most at risk": {func(c *Cluster, _ *Limits) {
+			c.Brokers = append(c.Brokers, Broker{ID: 4, Cordoned: true})
+			for i := range 8 {
+				c.Partitions[i].Replicas = ids{2, 1, 4}
 			}
-			for range 2 {
-				moves := copies()
-				if len(moves) != 1 || moves[0].Broker != 1 {
-					t.Fatalf("got %v, want one move off broker 1", moves)
-				}
-
-				p := &c.Partitions[moves[0].Partition.Partition]
-				p.Replicas = moves[0].To
-				finished := *p
-				p.Moving = true
-				p.Adding = p.Replicas[1:]
-				p.Removing = ids{1}
-				if more := copies(); len(more) > 0 {
-					t.Fatalf("a second move exceeds the limits: %v", more)
-				}
-				*p = finished
+		}, []int32{0, 1, 8, 9}, 6},
+		"copies under way": {func(c *Cluster, _ *Limits) {
+			for i := range 3 {
+				c.Partitions[i].Replicas = ids{2, 3}
+				begin(&c.Partitions[i], 1, 3)
 			}
-		})
+		}, []int32{3}, 4},
+	} {
+		c, l := filling(), DefaultLimits()
+		l.Bytes, l.Tolerance = 1<<60, 100
+		test.change(&c, &l)
+		if plan := Next(c, l); !slices.Equal(copied(plan), test.want) || len(plan.Unplaced) != test.unplaced {
+			t.Errorf("%s: want copies of %v, and %d unplaced, not %d:\n%s", name, test.want, test.unplaced, len(plan.Unplaced), tell(plan))
+		}
+	}
+}
+
+func scale(c *Cluster, factor int64) {
+	for i := range c.Partitions {
+		c.Partitions[i].Bytes *= factor
+	}
+	for i := range c.Brokers {
+		c.Brokers[i].Disk.Total *= factor
+		c.Brokers[i].Disk.Free *= factor
+	}
+}
+
+func TestNamedSpaceLetsTheRepairFinish(t *testing.T) {
+	c := filling()
+	plan := Next(c, DefaultLimits())
+	at := slices.IndexFunc(plan.Held, func(h Held) bool { return h.Why == WhyNoSpace })
+	if at < 0 || !strings.Contains(plan.Held[at].String(), "(378 B)") {
+		t.Fatal(tell(plan))
+	}
+
+	space := plan.Held[at].Space
+	c.Brokers = append(c.Brokers, Broker{ID: 4, Disk: Disk{Total: space, Free: space}})
+	if plan := Next(c, DefaultLimits()); len(copied(plan)) != 10 {
+		t.Error(tell(plan))
+	}
+}
+
+func TestDrainLeavesRoom(t *testing.T) {
+	c := filling()
+	c.Partitions[0].Bytes = 90
+	c.Brokers[0] = Broker{ID: 1, Draining: true}
+	if got := fmt.Sprint(Next(c, DefaultLimits()).Crowded); got != "[{3 60 0.06}]" {
+		t.Error(got)
+	}
+}
+
+func TestCopyToAFillingDiskIsStopped(t *testing.T) {
+	const stopped = "t-0: [2 3] -> [2 1], copies nothing: the copy to broker 3 is stopped, because its disk is filling"
+	for name, test := range map[string]struct {
+		free   int64
+		change func(c *Cluster)
+		stops  bool
+	}{
+		"a repair a little below its floor": {120, func(*Cluster) {}, false},
+		"a repair at half of its floor":     {70, func(*Cluster) {}, true},
+		"space is being freed":              {70, func(c *Cluster) { c.Brokers[2].Disk.Freeing = 50 }, false},
+		"the operator's own repair":         {70, func(c *Cluster) { c.Partitions[0].Automatic = false }, false},
+		"a drain":                           {70, func(c *Cluster) { c.Brokers[0].Draining = true }, false},
+		"a drain at half of its floor":      {15, func(c *Cluster) { c.Brokers[0].Draining = true }, true},
+		"a copy for balance":                {70, func(c *Cluster) { c.Brokers[0] = Broker{ID: 1, Disk: Disk{Total: 1000, Free: 150}} }, true},
+		"the operator's own move": {15, func(c *Cluster) {
+			c.Brokers[0] = Broker{ID: 1, Disk: Disk{Total: 1000, Free: 150}}
+			c.Partitions[0].Automatic = false
+		}, false},
+	} {
+		c := filling()
+		c.Partitions[0].Replicas = ids{2, 3}
+		begin(&c.Partitions[0], 1, 3)
+		c.Brokers[2].Disk.Free = test.free
+		test.change(&c)
+		if got := tell(Next(c, DefaultLimits())); strings.Contains(got, stopped) != test.stops {
+			t.Errorf("%s:\n%s", name, got)
+		}
+	}
+}
+
+func TestRepairEndsWhenItsRackReturns(t *testing.T) {
+	for automatic, want := range map[bool]int{true: 1, false: 0} {
+		c := Cluster{Brokers: brokersIn("a", "b", "c", "a"), Partitions: parts(gib, ids{1, 2, 4})}
+		begin(&c.Partitions[0], 3, 4)
+		c.Partitions[0].Automatic = automatic
+		if plan := Next(c, DefaultLimits()); len(plan.Moves) != want || (automatic && !slices.Equal(plan.Moves[0].To, ids{1, 2, 3})) {
+			t.Errorf("automatic %v:\n%s", automatic, tell(plan))
+		}
+	}
+}
+
+func TestRackCheckWithEqualBrokers(t *testing.T) {
+	if id, ok := NewRackCheck(brokersIn("a", "b", "b")).Adds([]string{"b"}, ids{1}); id != 2 || !ok {
+		t.Errorf("got %d, %v", id, ok)
 	}
 }

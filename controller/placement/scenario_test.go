@@ -105,9 +105,9 @@ func TestPlans(t *testing.T) {
 			Cluster{
 				with(brokersIn("", "", "", "", ""), func(b []Broker) { b[0].Fenced, b[0].Away, b[1].Draining = true, time.Hour, true }),
 				parts(5, ids{2, 3}, ids{3, 1, 4}, ids{3, 1}),
-			}, limits(func(l *Limits) { l.Moves = 2 }),
-			"t-2: [3 1] -> [3 5], copies 5 B: broker 1 is lost\nt-1: [3 1 4] -> [3 5 4], copies 5 B: broker 1 is lost\n" +
-				"held: 2 reassignments are in progress: further ones wait",
+			}, limits(nil),
+			"t-2: [3 1] -> [3 5], copies 5 B: broker 1 is lost\nt-1: [3 1 4] -> [3 4 5], copies 5 B: broker 1 is lost\n" +
+				"t-0: [2 3] -> [3 4], copies 5 B: broker 2 is draining",
 		},
 		{
 			"unregistered is lost", Cluster{brokersIn("", "", ""), parts(5, ids{3, 9}, ids{1, 2})}, limits(nil),

@@ -14,7 +14,8 @@ type topic struct {
 	index       int // in work.topics
 	parts       []*part
 	coordinates bool
-	table       []holding // by node.index; nil for a small topic
+	table       []holding  // by node.index; nil for a small topic
+	successors  successors // nil until a move needs it
 
 	// These are set by shareTopics.
 	replicas, leaders band

@@ -23,6 +23,7 @@ func TestTopicsStaySpread(t *testing.T) {
 		for range 4 {
 			event := h.happen(replication, 0)
 			wasUneven := slices.DeleteFunc(h.names(), func(topic string) bool { return slices.Max(h.leaders(topic)) <= h.most(topic) })
+			earlier := len(h.moves)
 			plan := h.settle()
 			for _, topic := range h.names() {
 				checked++
@@ -32,6 +33,11 @@ func TestTopicsStaySpread(t *testing.T) {
 
 				uneven++
 				harmed := event != "a drain" && event != "a loss" && !slices.Contains(wasUneven, topic)
+				if replication < 3 { // Chains are scarce, and the totals of leaders come before a topic (L7).
+					harmed = harmed && !slices.ContainsFunc(h.moves[earlier:], func(m Move) bool {
+						return m.Topic == topic && m.Cause == CauseUneven && m.Measure == Leaders && sameSet(m.From, m.To)
+					})
+				}
 				if !holds(plan, WhyTopic) || harmed || (plain && h.spreadable(topic)) {
 					t.Fatalf("seed %d: after %s the leaders of %s are %v:\n%s", seed, event, topic, h.leaders(topic), tell(plan))
 				}

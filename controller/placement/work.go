@@ -29,6 +29,12 @@ type node struct {
 	led, followed []*part
 	bySize        [][]*part       // both lists in the order of size, once a trade needs them
 	exits         map[string]bool // the racks to which any of its replicas may go, as far as they were checked
+
+	sends, receives lane
+	// reportedFree is the free space before the plan, with what is about to be freed.
+	reportedFree int64
+	// incoming is what Disk.Free was lowered by for the copies that began before the plan.
+	incoming int64
 }
 
 // part is a partition while a plan is made; Replicas is a copy.
@@ -79,10 +85,10 @@ type work struct {
 	disks        disks
 	mean, hi, lo load
 	plan         Plan
-	moves        int   // under way
-	earlier      int   // of those, the ones that began before this plan
-	evacuating   Cause // the more urgent of CauseLost and CauseDrain among the moves under way, or 0
-	copying      int64
+	queue        []queued
+	moves        int // under way
+	earlier      int // of those, the ones that began before this plan and are not overdue
+	optional     int // copies for balance in this plan
 	reorders     int
 	gradual      int  // reorders that count against Limits.Gradual
 	limited      bool // WhyLimit was told
@@ -111,18 +117,14 @@ func newWork(c Cluster, l Limits) *work {
 	for at, p := range c.Partitions {
 		p.Replicas = slices.Clone(p.Replicas)
 		p.LeaderRacks = effectiveRacks(p.LeaderRacks, c.Brokers)
-		// A move to a broker that will not take it is planned anew, and one to a broker that is away holds
-		// nobody up.
+		// A move to a broker that will not take it is planned anew.
 		p.Moving = p.Moving && !slices.ContainsFunc(p.Adding, func(id kafkaproto.NodeID) bool { return w.leaving(id) != 0 })
 		parts[at].Partition = p
 		w.parts = append(w.parts, &parts[at])
-		if p.Moving && !slices.ContainsFunc(p.Adding, func(id kafkaproto.NodeID) bool { return w.byID[id].Fenced }) {
-			w.moves++
-			w.copying += int64(len(p.Adding)) * p.Bytes
-			w.noteEvacuation(p.Removing...)
+		if p.Moving {
+			w.countUnderWay(&parts[at])
 		}
 	}
-	w.earlier = w.moves
 	slices.SortFunc(w.parts, func(a, b *part) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID.Partition, b.ID.Partition))
 	})
@@ -248,12 +250,6 @@ func replaced(replicas []kafkaproto.NodeID, from, to kafkaproto.NodeID) []kafkap
 	return next
 }
 
-// fits reports whether the limits have room for moves that copy so much.
-func (w *work) fits(moves int, bytes int64) bool {
-	return w.allow(w.moves+moves <= w.limits.Moves && w.copying+bytes <= w.limits.Bytes ||
-		w.moves == 0 && w.limits.Moves > 0, w.moves)
-}
-
 // fitsReorders reports whether the limits have room for so many changes of the preferred leader.
 func (w *work) fitsReorders(n int) bool {
 	return w.allow(w.reorders+n <= w.limits.Reorders, w.reorders)
@@ -268,44 +264,68 @@ func (w *work) allow(ok bool, underWay int) bool {
 	return ok
 }
 
-// put gives a partition its new replicas and adds the move to the plan. Copied is what new replicas
-// have to fetch.
+// put starts a move: it gives a partition its new replicas, and counts the copies that those need.
 func (w *work) put(p *part, to []kafkaproto.NodeID, m Move) {
+	added := missing(to, p.Replicas)
+	rearranged := len(added) > 0 || to[0] != p.Replicas[0]
 	to = w.inRackOrder(p, to)
-	m.Partition, m.Topic, m.Version = p.ID, p.Topic, p.Version
-	m.From, m.To = slices.Clone(p.Replicas), slices.Clone(to)
-	for at, id := range p.Replicas {
-		if n := w.byID[id]; n != nil {
-			n.shift(p.load(at == 0), -1)
-			if !slices.Contains(to, id) {
-				n.on = slices.DeleteFunc(n.on, func(o *part) bool { return o == p })
-			}
-		}
+	if rearranged {
+		to = w.withBestSuccessor(p, to)
 	}
-	for at, id := range to {
-		n := w.byID[id]
-		if n == nil {
-			continue
-		}
-		n.shift(p.load(at == 0), 1)
-		if !slices.Contains(p.Replicas, id) {
-			n.on = append(n.on, p)
-			n.Disk.Free -= p.Bytes
-			m.Copy += p.Bytes
-		}
-	}
-	w.countPinned(p, -1)
-	w.countInTopic(p, -1)
-	p.Replicas, p.touched = to, true
-	w.countInTopic(p, 1)
-	w.countPinned(p, 1)
-	w.plan.Moves = append(w.plan.Moves, m)
-	if m.Copy > 0 || !sameSet(m.From, m.To) {
+
+	if len(added) > 0 {
 		w.moves++
-		w.copying += m.Copy
+		w.countCopies(p, added, w.urgency(missing(p.Replicas, to)))
+		w.reserve(p, added, 1)
+		m.Copy = int64(len(added)) * p.Bytes
 	} else {
 		w.reorders++
 	}
+	w.record(p, to, m)
+}
+
+// record adds a move to the plan.
+func (w *work) record(p *part, to []kafkaproto.NodeID, m Move) {
+	m.Partition, m.Topic, m.Version = p.ID, p.Topic, p.Version
+	m.From, m.To = slices.Clone(p.Replicas), slices.Clone(to)
+	w.plan.Moves = append(w.plan.Moves, m)
+
+	w.relist(p, to)
+	w.assign(p, to)
+	p.touched = true
+}
+
+// relist updates the brokers' lists for p's new replicas.
+func (w *work) relist(p *part, to []kafkaproto.NodeID) {
+	for _, id := range missing(p.Replicas, to) {
+		if n := w.byID[id]; n != nil {
+			n.on = slices.DeleteFunc(n.on, func(o *part) bool { return o == p })
+		}
+	}
+	for _, id := range missing(to, p.Replicas) {
+		if n := w.byID[id]; n != nil {
+			n.on = append(n.on, p)
+		}
+	}
+}
+
+// assign gives p other replicas, and updates the loads and counts.
+func (w *work) assign(p *part, to []kafkaproto.NodeID) {
+	w.count(p, -1)
+	p.Replicas = to
+	w.count(p, 1)
+}
+
+func (w *work) count(p *part, change int) {
+	for at, id := range p.Replicas {
+		if n := w.byID[id]; n != nil {
+			n.shift(p.load(at == 0), float64(change))
+		}
+	}
+
+	w.countPinned(p, change)
+	w.countInTopic(p, int32(change))
+	p.topic.successors.count(p.Replicas, change)
 }
 
 func sameSet(a, b []kafkaproto.NodeID) bool {

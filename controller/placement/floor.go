@@ -1,0 +1,136 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// These are parts of Limits.MinFree (L11).
+const (
+	// lowestFloor applies to a drain, a coordinator's topic, and a broker that takes the place of a lost one.
+	lowestFloor = 0.25
+	// stopBelow is the part of its floor at which a copy is stopped. The distance keeps it from starting again.
+	stopBelow = 0.5
+)
+
+// freeShare is the free part of the space that the broker's replicas can use, if it has so many bytes free and stores more.
+// Other files do not count, so that a few replicas can still move on a disk that is nearly full of them.
+func (n *node) freeShare(free, more int64) float64 {
+	if !n.Disk.known() {
+		return 1
+	}
+	if free <= more {
+		return 0
+	}
+	return float64(free-more) / (float64(free) + n.load[Bytes])
+}
+
+// keeps reports whether the broker would have at least the share floor free, and not be full.
+func (n *node) keeps(floor float64, free, more int64) bool {
+	share := n.freeShare(free, more)
+	return share > 0 && share >= floor
+}
+
+// fit is how well a broker's disk suits a new replica. Lower is better.
+type fit int
+
+const (
+	fitsAboveFloor fit = iota // Limits.MinFree stays free
+	fitsBelowFloor            // the lower floor of this move stays free
+	fitsPerhaps               // that is known only when the reassignments under way have ended
+	fitsNot
+)
+
+// fit rates a broker for a replica that must leave the share floor free. A disk reports the finished part of a copy as
+// used, and the plan does not know how large that part is.
+func (w *work) fit(n *node, p *part, floor float64) fit {
+	switch {
+	case n.keeps(max(floor, w.limits.MinFree), n.Disk.Free, p.Bytes):
+		return fitsAboveFloor
+	case n.keeps(floor, n.Disk.Free, p.Bytes):
+		return fitsBelowFloor
+	case n.keeps(floor, n.Disk.Free+n.incoming+n.Disk.Freeing, p.Bytes):
+		return fitsPerhaps
+	}
+	return fitsNot
+}
+
+// floor is the free share that a broker must keep when it gets p's replica from a leaving broker.
+func (w *work) floor(p *part, leaving kafkaproto.NodeID, spare bool) float64 {
+	if from := w.byID[leaving]; spare || p.coordinates() || (from != nil && from.Draining) {
+		return lowestFloor * w.limits.MinFree
+	}
+	return w.limits.MinFree
+}
+
+// leavesRoom reports whether an optional move of so many bytes keeps the floor, or else leaves its destination no fuller
+// than its source is.
+func (w *work) leavesRoom(from, to *node, bytes int64) bool {
+	if bytes <= 0 || w.limits.MinFree <= 0 {
+		return true
+	}
+	return to.freeShare(to.Disk.Free, bytes) >= min(w.limits.MinFree, from.freeShare(from.Disk.Free, 0))
+}
+
+// stop takes back the repairs and drains whose destination has filled, and the repairs that would share a rack although
+// the lost broker has returned.
+func (w *work) stop() {
+	for _, p := range w.parts {
+		if !p.revertible() {
+			continue
+		}
+
+		if full := w.overfilled(p); full != nil {
+			w.revert(p, Move{Cause: CauseStopped, Broker: full.ID})
+		} else if w.obsolete(p) {
+			w.revert(p, Move{Cause: CauseReturned, Broker: p.Removing[0]})
+		}
+	}
+}
+
+// revertible reports whether p has a reassignment that replaces brokers by as many others.
+func (p *part) revertible() bool {
+	return p.Moving && !p.touched && p.Leader >= 0 && len(p.Adding) > 0 && len(p.Adding) == len(p.Removing)
+}
+
+// original returns the brokers that p had before its revertible reassignment.
+func (p *part) original() []kafkaproto.NodeID {
+	replicas := slices.Clone(p.Replicas)
+	for at, id := range replicas {
+		if added := slices.Index(p.Adding, id); added >= 0 {
+			replicas[at] = p.Removing[added]
+		}
+	}
+	return replicas
+}
+
+// overfilled returns a destination of a repair or drain that has too little space left, or nil.
+func (w *work) overfilled(p *part) *node {
+	if w.urgency(p.Removing) == 0 {
+		return nil
+	}
+
+	for _, id := range p.Adding {
+		n := w.byID[id]
+		floor := w.limits.MinFree
+		for _, leaving := range p.Removing {
+			floor = min(floor, w.floor(p, leaving, n.Spare || !p.Automatic))
+		}
+		if !n.Fenced && !n.keeps(stopBelow*floor, n.reportedFree, 0) {
+			return n
+		}
+	}
+	return nil
+}
+
+// obsolete reports whether spread would undo the balancer's own reassignment of p.
+func (w *work) obsolete(p *part) bool {
+	unusable := func(id kafkaproto.NodeID) bool { return w.byID[id] == nil || !w.byID[id].takes }
+	return p.Automatic && !slices.ContainsFunc(p.Removing, unusable) && w.shared(p.original()) < w.shared(p.Replicas)
+}
+
+// revert adds the move that takes back p's reassignment. The copies stay in the lanes and disks until they are deleted.
+func (w *work) revert(p *part, m Move) {
+	w.record(p, p.original(), m)
+}

@@ -1,0 +1,131 @@
+package placement
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/tier"
+)
+
+// durations sums how long repairs and drains took, and how long they had to.
+type durations struct{ took, asAssigned, ideal time.Duration }
+
+// evacuate runs a repair or drain, and notes its duration.
+func (d *durations) evacuate(t *testing.T, m *production) Plan {
+	t.Helper()
+	before := m.String()
+	last, took := m.run()
+	asAssigned, ideal := m.least()
+	t.Logf("%s: %s, at least %s with these senders and %s with equal ones; %d partitions lack space",
+		before, took.Round(time.Minute), asAssigned.Round(time.Minute), ideal.Round(time.Minute), len(last.Unplaced))
+
+	d.took += took
+	d.asAssigned += asAssigned
+	d.ideal += ideal
+	m.wait()
+	return last
+}
+
+// requireReturn requires that the lost brokers' return restores the racks with one copy for each partition that lacks one.
+func requireReturn(t *testing.T, m *production) {
+	t.Helper()
+	m.bringBack()
+	w, needed := newWork(m.Cluster, m.limits), int64(0)
+	for _, p := range w.parts {
+		needed += int64(oneIf(w.shared(p.Replicas) > 0)) * p.Bytes
+	}
+
+	m.run()
+	m.wait()
+	checkRacks(t, m.Cluster)
+	if needed > 0 && m.racks > 0 {
+		t.Logf("the return copies %.2f times the least bytes", float64(m.copied)/float64(needed))
+	}
+	if m.racks > 0 && len(m.Brokers) == 2*m.racks && m.copied > needed*11/10+m.Brokers[0].Disk.Total/10 {
+		t.Errorf("the return copies %d bytes, and %d suffice", m.copied, needed)
+	}
+}
+
+// productionHistories each happen to a cluster and to its twin without a balancer.
+var productionHistories = []struct {
+	name  string
+	racks []int
+	run   func(t *testing.T, m *production, d *durations)
+}{
+	{"a zone is lost and returns", []int{3}, func(t *testing.T, m *production, d *durations) {
+		m.growth = 0.1
+		for id := 1; id <= len(m.Brokers); id += m.racks {
+			m.lose(kafkaproto.NodeID(id))
+		}
+
+		last := d.evacuate(t, m)
+		if slices.ContainsFunc(last.Unplaced, func(u Unplaced) bool { return u.Topic == "__consumer_offsets" }) {
+			t.Error("a coordinator's partition is not repaired")
+		}
+		requireReturn(t, m)
+	}},
+	{"a broker is lost and returns", []int{0, 3}, func(t *testing.T, m *production, d *durations) {
+		m.growth = 0.1
+		m.lose(1)
+		d.evacuate(t, m)
+		requireReturn(t, m)
+	}},
+	{"a lost broker is replaced", []int{0, 3}, func(t *testing.T, m *production, d *durations) {
+		m.lose(1)
+		m.join(1)
+		d.evacuate(t, m)
+		checkEmpty(t, m.Cluster, 1)
+		checkRacks(t, m.Cluster)
+	}},
+	{"a broker is drained", []int{0, 3}, func(t *testing.T, m *production, d *durations) {
+		m.broker(1).Draining = true
+		if last := d.evacuate(t, m); !holds(last, WhyNoSpace) && !holds(last, WhyNoBroker) {
+			checkEmpty(t, m.Cluster, 1)
+		}
+	}},
+	{"a running broker is replaced", []int{0, 3}, func(t *testing.T, m *production, d *durations) {
+		m.join(1)
+		m.broker(1).Draining = true
+		d.evacuate(t, m)
+		checkEmpty(t, m.Cluster, 1)
+		checkRacks(t, m.Cluster)
+	}},
+	{"a smaller broker is added", []int{0, 3}, func(t *testing.T, m *production, _ *durations) {
+		m.growth = 0.1
+		m.join(1)
+		added := &m.Brokers[len(m.Brokers)-1]
+		added.Disk.Total /= 2
+
+		m.run()
+		m.wait()
+		if added.Disk.Free <= 0 || added.Disk.Free == added.Disk.Total {
+			t.Errorf("the added broker has %+v", added.Disk)
+		}
+	}},
+}
+
+// TestBalancerIsNoWorseThanNone requires that no partition rejects writes that accepts them without the balancer, and that
+// repairs and drains take little longer than their bytes and the throttles allow.
+func TestBalancerIsNoWorseThanNone(t *testing.T) {
+	for n, history := range productionHistories {
+		t.Run(history.name, func(t *testing.T) {
+			var d durations
+			for seed := range tier.Of(t, 4, 0).Seeds() {
+				roll := dice{rand.New(rand.NewPCG(seed, uint64(n)))}
+				history.run(t, drawProduction(t, roll, history.racks[int(seed)%len(history.racks)]), &d)
+			}
+			if d.took < time.Hour { // The time between plans dominates.
+				return
+			}
+
+			ratio := float64(d.took) / float64(d.asAssigned)
+			t.Logf("%.2f times the least with these senders, and %.2f with equal ones", ratio, float64(d.took)/float64(d.ideal))
+			if ratio > 1.3 {
+				t.Error("the copies leave too much of the throttles unused")
+			}
+		})
+	}
+}

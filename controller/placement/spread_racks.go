@@ -1,0 +1,86 @@
+package placement
+
+import "slices"
+
+// spread moves replicas that share a rack though they need not.
+func (w *work) spread() {
+	forced := make(map[int]int) // by the number of replicas
+	for _, p := range w.parts {
+		least, ok := forced[len(p.Replicas)]
+		if !ok {
+			least = w.forced(len(p.Replicas))
+			forced[len(p.Replicas)] = least
+		}
+		if !p.still() || w.shared(p.Replicas) <= least {
+			continue
+		}
+
+		if q := w.toOtherRack(p); q.to != nil {
+			q.priority = oneIf(!p.topic.coordinates)
+			w.enqueue(q)
+		}
+	}
+	w.startQueue()
+}
+
+// toOtherRack returns the move after which the fewest replicas of p share a rack. It takes the replica off the fuller
+// broker, so that no copy for balance has to follow, and otherwise rather not off the leader.
+func (w *work) toOtherRack(p *part) (best queued) {
+	fewest, most := w.shared(p.Replicas), 0.0
+	for at, id := range slices.Backward(p.Replicas) {
+		from := w.byID[id]
+		if from == nil {
+			continue
+		}
+
+		c := w.bestCandidate(p, p.Replicas, at, func(n *node) fit { return w.fitForRacks(p, from, n) })
+		if c.n == nil {
+			continue
+		}
+
+		to := replaced(p.Replicas, id, c.n.ID)
+		pairs, gain := w.shared(to), w.gain(from, c.n, p.load(false))
+		if pairs < fewest || (pairs == fewest && best.to != nil && gain > most+least) {
+			best = queued{p: p, to: to, move: Move{Cause: CauseRack, Broker: id}, awaitsSpace: c.fit == fitsPerhaps}
+			fewest, most = pairs, gain
+		}
+	}
+	return best
+}
+
+// fitForRacks lets a broker that has returned, or that replaces a lost one, become as full as its rack was before.
+func (w *work) fitForRacks(p *part, from, to *node) fit {
+	if to.Returned || to.Spare {
+		return w.fit(to, p, lowestFloor*w.limits.MinFree)
+	}
+	return fitsIf(to.holds(p, w.disks.floor(fillingBelow)) && w.leavesRoom(from, to, p.Bytes))
+}
+
+// forced is how many pairs of so many replicas must share a rack, with the brokers there are.
+func (w *work) forced(replicas int) (pairs int) {
+	room, used := make(map[string]int), make(map[string]int)
+	var racks []string
+	for _, n := range w.nodes {
+		if n.takes {
+			if room[n.rackOf] == 0 {
+				racks = append(racks, n.rackOf)
+			}
+			room[n.rackOf]++
+		}
+	}
+	for range replicas {
+		best := ""
+		found := false
+		for _, r := range racks {
+			if room[r] > used[r] && (!found || used[r] < used[best]) {
+				best, found = r, true
+			}
+		}
+		if !found {
+			break
+		}
+		pairs += used[best]
+		used[best]++
+	}
+	return pairs
+}
