@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -72,8 +73,9 @@ type Balancer struct {
 		sync.Mutex
 		core core
 	}
-	asked atomic.Int64 // commands that were not answered yet
-	tasks *task.Group
+	asked    atomic.Int64 // commands that were not answered yet
+	unplaced atomic.Pointer[[]placement.Unplaced]
+	tasks    *task.Group
 }
 
 // Start begins to look; Close ends it, before the controller is closed.
@@ -120,15 +122,19 @@ func (b *Balancer) step() {
 	if !lead.Leading { // The commands that elections interrupt must not add up to a lasting failure.
 		b.o.Jobs.Report(balancing, nil)
 	}
+	image := b.o.Controller.Image()
 	b.mu.Lock()
 	out := b.mu.core.step(b.o.Clock.Now(), sight{
-		image: b.o.Controller.Image(), active: lead.Leading && lead.Ready, up: b.o.Peers.Up, leader: b.leader,
+		image: image, active: lead.Leading && lead.Ready, up: b.o.Peers.Up, leader: b.leader,
 		session: cfg.SessionTimeout, lostAfter: cfg.Balancer.LostAfter, balance: cfg.Balancer.Enabled,
 		traffic: cfg.Balancer.Traffic, window: cfg.Balancer.TrafficWindow,
-		env: meta.Env{Static: b.o.Config.Static(), Node: b.o.Self},
+		minFree: float64(cfg.Balancer.MinFreePercent) / 100, throttle: cfg.CatchUpRate,
+		disks: b.o.Disk != nil && image.FeatureLevel() >= feature.Level6,
+		env:   meta.Env{Static: b.o.Config.Static(), Node: b.o.Self},
 	})
 	stored := b.mu.core.stored
 	b.mu.core.stored = nil
+	b.unplaced.Store(new(b.mu.core.unplaced))
 	b.mu.Unlock()
 	if stored != nil {
 		b.o.Controller.SetStored(stored)
@@ -142,6 +148,15 @@ func (b *Balancer) step() {
 			b.o.Controller.Submit(d.command, b.done)
 		}
 	}
+}
+
+// Unplaced returns the partitions that the last plan could not repair or drain for lack of disk space, if this broker is the
+// active controller. It does not wait for a running plan. The caller must not change the result.
+func (b *Balancer) Unplaced() []placement.Unplaced {
+	if last := b.unplaced.Load(); last != nil {
+		return *last
+	}
+	return nil
 }
 
 func (b *Balancer) leader(id kafkaproto.PartitionID) kafkaproto.NodeID {

@@ -42,6 +42,9 @@ type sight struct {
 	balance   bool          // replicas may be moved
 	traffic   bool          // also for their traffic
 	window    time.Duration // for which a rate must be sustained
+	minFree   float64       // the share of a disk that a repair leaves free
+	throttle  int64         // bytes per second of a sender; negative: none
+	disks     bool          // brokers report their disks
 	env       meta.Env
 }
 
@@ -60,10 +63,10 @@ func (c *core) step(now time.Time, s sight) []decision {
 		}
 	}
 	c.last = now
-	c.watch(now, s.image.Nodes())
+	c.watch(now, s)
 	if !s.active {
 		c.heard, c.loads, c.space = nil, loads{}, space{}
-		c.image = nil
+		c.image, c.copies, c.unplaced = nil, nil, nil
 		return nil
 	}
 	c.loads.sample(now, s)

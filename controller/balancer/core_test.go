@@ -28,6 +28,9 @@ type world struct {
 	copied  map[kafkaproto.PartitionID]int64 // of a move that is under way
 	told    []string
 	enabled bool
+	// measures means that the brokers report their disks. stuck holds the partitions whose copies never end.
+	measures bool
+	stuck    map[kafkaproto.PartitionID]bool
 
 	tick    time.Duration // between two steps
 	traffic bool
@@ -168,7 +171,7 @@ func (w *world) lead() {
 				delete(w.copied, id)
 				continue
 			}
-			if w.copied[id] += copyRate; adding && w.copied[id] < w.bytes[id] {
+			if w.copied[id] += copyRate; adding && (w.copied[id] < w.bytes[id] || w.stuck[id]) {
 				continue
 			}
 			w.place(id, p)
@@ -222,7 +225,7 @@ func (w *world) decide() {
 		}
 		out := b.core.step(w.now, sight{image: w.image, active: id == w.active, up: w.up, leader: w.leader,
 			session: 9 * time.Second, lostAfter: 10 * time.Minute, balance: w.enabled, env: w.env,
-			traffic: w.traffic, window: w.window})
+			traffic: w.traffic, window: w.window, minFree: 0.2, throttle: copyRate, disks: w.measures})
 		for _, d := range out {
 			for _, text := range d.texts {
 				w.told = append(w.told, fmt.Sprintf("%s %s", w.now.Sub(w.start), text))

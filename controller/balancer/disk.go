@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -101,6 +102,23 @@ type space struct {
 	// leaving is the bytes that were being moved off each broker after the last plan.
 	leaving    map[kafkaproto.NodeID]int64
 	hurryUntil time.Time
+	// awaitedSince is since when plans have waited for the first report of a broker, or zero.
+	awaitedSince time.Time
+}
+
+// awaitsReports reports whether a plan must wait for the disk of a broker, which would otherwise count as endless. A broker
+// that cannot measure its disk delays only one plan.
+func (s *space) awaitsReports(now time.Time, v sight) bool {
+	unknown := func(n *meta.Node) bool { return n.IsBroker() && !n.Fenced && s.of[n.ID].Total == 0 }
+	if !v.disks || !slices.ContainsFunc(v.image.Nodes(), unknown) {
+		s.awaitedSince = time.Time{}
+		return false
+	}
+
+	if s.awaitedSince.IsZero() {
+		s.awaitedSince = now
+	}
+	return now.Sub(s.awaitedSince) < diskEvery+2*lookEvery
 }
 
 func (p *planner) takeDisk(now time.Time, from kafkaproto.NodeID, d placement.Disk) {

@@ -16,15 +16,17 @@
 //	    time in which this controller ran. Failover does not wait for it: partitions go on by themselves.
 //	K2  What is decided of a broker is decided of one start of its process: one that has registered
 //	    anew meanwhile is left alone.
-//	K3  Nothing is moved before every broker that is there has told what its partitions weigh, nor while a
-//	    command is under way. A move names the version of the partition that it was decided for.
+//	K3  Nothing is moved before every broker that is there has told what its partitions weigh, and has had
+//	    time to report its disk, nor while a command is under way. A move names the version of the partition that it was decided for.
 //	K4  What is drained or lost is made anew first; while a broker is away that may come back, nothing is
 //	    moved to be more even.
 //	K5  Left alone it ends, and is quiet then (placement L2, L4).
 //	K6  Only a rate that was sustained for longer than the window counts as lasting, and it then counts for a day. So neither a
 //	    nightly job nor the time of day changes what a plan aims at. A new active controller begins without lasting rates.
+//	K7  Which reassignments are automatic or overdue, and which brokers are spare or have returned, is known only in memory.
+//	    A node that has forgotten it keeps the full floor of free space, and counts every copy against the limits.
 //
-// Pure parts: core with planner, loads, rates, teller. Their driver, Balancer, runs on every broker, so that each
+// Pure parts: core with planner, outages, copies, loads, rates, teller. Their driver, Balancer, runs on every broker, so that each
 // one that becomes the active controller knows since when others are away.
 //
 // Goroutines: one that looks, one that reports loads and one that reports the disk, all Balancer's; Close ends them and waits.

@@ -3,7 +3,6 @@ package balancer
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
@@ -173,21 +172,24 @@ func (w *world) happens(r *rand.Rand) {
 	}
 }
 
-// bounded checks how much moves at once.
+// bounded checks how many copies a broker receives at once. A repair and a drain may exceed the limit.
 func (w *world) bounded() {
 	w.t.Helper()
-	n, bytes := 0, int64(0)
+	receives := make(map[kafkaproto.NodeID]int)
 	for t := range w.image.Topics() {
 		for i, p := range t.Partitions {
-			adding := p.Adding()
-			if slices.ContainsFunc(adding, func(id kafkaproto.NodeID) bool { return w.image.Node(id).Fenced }) || len(adding) == 0 {
-				continue
+			led := w.leader(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(i)}) >= 0
+			for _, id := range p.Adding() {
+				if led && w.up(id) {
+					receives[id]++
+				}
 			}
-			n++
-			bytes += int64(len(adding)) * w.bytes[kafkaproto.PartitionID{Topic: t.ID, Partition: int32(i)}]
 		}
 	}
-	if l := placement.DefaultLimits(); n > l.Moves+1 || bytes > l.Bytes*3/2 {
-		w.t.Errorf("%d moves of %d bytes at once", n, bytes)
+
+	for id, n := range receives {
+		if n > placement.DefaultLimits().Moves+2 {
+			w.t.Errorf("broker %d receives %d copies at once", id, n)
+		}
 	}
 }

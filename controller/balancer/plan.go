@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,15 +19,16 @@ const (
 
 // planner moves replicas.
 type planner struct {
-	// fenced is since when each broker is, as far as this one knows. It is kept by those that are not active,
-	// too: a new controller does not begin to wait for a lost broker again.
-	fenced map[kafkaproto.NodeID]time.Time
-	nodes  []*meta.Node
-	due    time.Time                   // of the next plan
-	held   []reason                    // what was said last of why nothing moves
-	stored map[kafkaproto.NodeID]int64 // bytes on each broker, when it was last looked at
-	space  space
-	image  *meta.Image // at the last step as the active controller
+	outages outages
+	copies  copies
+	nodes   []*meta.Node
+	due     time.Time                   // of the next plan
+	held    []reason                    // what was said last of why nothing moves
+	stored  map[kafkaproto.NodeID]int64 // bytes on each broker, when it was last looked at
+	space   space
+	// unplaced is that of the last plan.
+	unplaced []placement.Unplaced
+	image    *meta.Image // at the last step as the active controller
 }
 
 // reason tells what holds moves up by more than its numbers.
@@ -37,22 +39,13 @@ type reason struct {
 }
 
 // watch sees that the brokers have changed.
-func (p *planner) watch(now time.Time, nodes []*meta.Node) {
+func (p *planner) watch(now time.Time, s sight) {
+	nodes := s.image.Nodes()
 	if len(nodes) == len(p.nodes) && (len(nodes) == 0 || &nodes[0] == &p.nodes[0]) {
 		return
 	}
 	p.nodes = nodes
-	before := p.fenced
-	p.fenced = make(map[kafkaproto.NodeID]time.Time)
-	for _, n := range nodes {
-		if n.Fenced {
-			since, known := before[n.ID]
-			if !known {
-				since = now
-			}
-			p.fenced[n.ID] = since
-		}
-	}
+	p.outages.see(now, s.image, s.lostAfter)
 	if soon := now.Add(settling); p.due.After(soon) {
 		p.due = soon
 	}
@@ -79,36 +72,44 @@ func (p *planner) watchRacks(now time.Time, s sight) {
 // plan decides what moves next, when it is time to.
 func (p *planner) plan(now time.Time, s sight, l *loads) []decision {
 	p.watchRacks(now, s)
-	if now.Before(p.due) || !l.complete(s.image.Nodes()) {
+	if now.Before(p.due) || !l.complete(s.image.Nodes()) || p.space.awaitsReports(now, s) {
 		return nil
 	}
 	p.due = now.Add(idleEvery)
 	c := p.cluster(now, s, l)
 	if !s.balance {
-		p.held = nil
+		p.held, p.unplaced = nil, nil
 		return nil
 	}
-	moving := 0
+
+	moving, growing := 0, 0
 	for i := range c.Partitions {
-		if c.Partitions[i].Moving {
+		part := &c.Partitions[i]
+		if part.Moving {
 			moving++
 		}
+		if len(part.Adding) > len(part.Removing) && !part.Overdue {
+			growing++
+		}
 	}
+
 	limits := placement.DefaultLimits()
-	limits.LostAfter = s.lostAfter
+	limits.LostAfter, limits.MinFree = s.lostAfter, s.minFree
 	if !s.traffic {
 		limits.SmallRate = 0
 	}
-	out := grow(s, limits.Moves-moving)
+	out := grow(s, limits.Moves-growing)
 	if len(out) == 0 {
 		plan := placement.Next(c, limits)
 		p.space.planned(plan.Moves, l)
+		p.copies.started(now, plan.Moves)
+		p.unplaced = plan.Unplaced
 		out = p.move(plan)
 	}
 	if moving+len(out) > 0 || now.Before(p.space.hurryUntil) {
 		p.due = now.Add(busyEvery)
 	}
-	for _, since := range p.fenced { // who is waited for is not waited for longer than that
+	for _, since := range p.outages.fenced { // who is waited for is not waited for longer than that
 		if lost := since.Add(s.lostAfter); lost.After(now) && lost.Before(p.due) {
 			p.due = lost
 		}
@@ -119,13 +120,10 @@ func (p *planner) plan(now time.Time, s sight, l *loads) []decision {
 // cluster joins what the metadata, the leader table and the brokers' reports say.
 func (p *planner) cluster(now time.Time, s sight, l *loads) placement.Cluster {
 	c := s.image.Cluster()
+	p.outages.describe(now, c.Brokers)
 	for i := range c.Brokers {
 		b := &c.Brokers[i]
-		if b.Fenced {
-			b.Away = now.Sub(p.fenced[b.ID])
-		} else {
-			b.Fenced = !s.up(b.ID) // it will be, or comes back soon: nothing is put there meanwhile
-		}
+		b.Fenced = b.Fenced || !s.up(b.ID) // it will be, or comes back soon: nothing is put there meanwhile
 	}
 	p.stored = make(map[kafkaproto.NodeID]int64, len(c.Brokers))
 	var racks []string // of the topic at hand
@@ -144,6 +142,7 @@ func (p *planner) cluster(now time.Time, s sight, l *loads) placement.Cluster {
 	}
 	p.space.describe(&c)
 	l.rates.describe(&c)
+	p.copies = p.copies.describe(now, &c, s.throttle)
 	if len(l.of) > 2*len(c.Partitions) {
 		l.forget(s.image)
 	}
@@ -168,9 +167,18 @@ func (p *planner) move(plan placement.Plan) []decision {
 	cmd.KeepFactor = true
 	cmd.Add(plan.Moves...)
 	var texts []string
+	followers := 0
 	for _, m := range plan.Moves {
-		texts = append(texts, m.String())
+		if m.Cause == placement.CauseSuccessor {
+			followers++
+		} else {
+			texts = append(texts, m.String())
+		}
 	}
+	if followers > 0 { // A large cluster has tens of thousands after an upgrade.
+		texts = append(texts, fmt.Sprintf("reordering the followers of %d partitions, so that all brokers share those of a stopped one", followers))
+	}
+
 	var held []reason
 	for _, h := range plan.Held {
 		r := reason{h.Why, h.Broker, h.Measure}

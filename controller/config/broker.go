@@ -79,6 +79,8 @@ type Broker struct {
 type Balancer struct {
 	Enabled   bool          // *
 	LostAfter time.Duration // *
+	// MinFreePercent is the share of a disk that a repair leaves free. It can change at run time.
+	MinFreePercent int
 
 	Traffic       bool
 	TrafficWindow time.Duration
@@ -174,6 +176,7 @@ func newBroker(l *Layers) *Broker {
 		Balancer: Balancer{
 			Enabled: r.flag("sluice.balancer.enable"), LostAfter: r.millis("sluice.balancer.lost.after.ms"),
 			Traffic: r.flag("sluice.balancer.traffic.enable"), TrafficWindow: r.millis("sluice.balancer.traffic.window.ms"),
+			MinFreePercent: int(r.number("sluice.balancer.min.free.percent")),
 		},
 
 		WALDir:            r.str("sluice.wal.dir"),

@@ -3,6 +3,9 @@ package config
 // DrainKey is the setting of a broker that is to be emptied.
 const DrainKey = "sluice.broker.drain"
 
+// MinFreeKey is the percentage of a disk that the balancer leaves free for producers.
+const MinFreeKey = "sluice.balancer.min.free.percent"
+
 // netKeys are the settings of identity, listeners, connections, topics and metadata, by name.
 var netKeys = []Key{
 	{
@@ -192,6 +195,11 @@ var netKeys = []Key{
 		Valid: atLeast(0),
 		Doc: "How long a broker may stay fenced before its replicas are re-replicated on other brokers. Set it " +
 			"cluster-wide.",
+	},
+	{
+		Name: MinFreeKey, Type: Int, Default: "20", Valid: between(0, 90), Ours: true, Update: Anywhere, FeatureLevel: 12,
+		Doc: "The percentage of a disk that stays free for producers when the replicas of a lost broker are re-replicated. " +
+			"A drain leaves a quarter of it. Set it cluster-wide.",
 	},
 	{
 		Name: "sluice.balancer.traffic.enable", Type: Bool, Default: "true", Ours: true,

@@ -86,7 +86,7 @@ func (e *execution) grow(g GrowTopic, added *int) (partitionsRecord, error) {
 			if err := e.checkActive(have+n, brokers); err != nil {
 				return r, err
 			}
-			r.Partitions = append(r.Partitions, newPartition(brokers))
+			r.Partitions = append(r.Partitions, e.assignedPartition(brokers))
 		}
 	} else {
 		var err error

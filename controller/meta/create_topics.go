@@ -282,7 +282,7 @@ func (e *execution) assigned(t NewTopic) (partitions, error) {
 		if err := e.checkActive(p, brokers); err != nil {
 			return nil, err
 		}
-		made[p] = newPartition(brokers)
+		made[p] = e.assignedPartition(brokers)
 	}
 	return made, nil
 }

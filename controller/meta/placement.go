@@ -6,6 +6,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // Cluster gives what the balancer looks at, as far as the metadata knows it: whoever asks adds what
@@ -17,11 +18,31 @@ func (i *Image) Cluster() placement.Cluster {
 			c.Partitions = append(c.Partitions, placement.Partition{
 				ID:    kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)},
 				Topic: t.Name, Version: p.Version, Replicas: p.Target(), Moving: !p.Settled(), Adding: p.Adding(),
-				Removing: p.Removing(), Leader: -1,
+				Removing: p.Removing(), Rebuilding: p.rebuilding(), AsPlaced: p.Version == 1, Leader: -1,
 			})
 		}
 	}
 	return c
+}
+
+// rebuilding returns the brokers that have lost their replica's data, and will receive it again.
+func (p Partition) rebuilding() (brokers []kafkaproto.NodeID) {
+	for _, r := range p.Replicas {
+		if r.State == ReplicaHealing || (r.Lost && r.State == ReplicaActive) {
+			brokers = append(brokers, r.Node)
+		}
+	}
+	return brokers
+}
+
+// assignedPartition is a new partition whose replicas a client has listed. The balancer reorders followers only at version 1,
+// so this one begins at version 2. Earlier levels keep their records as they were.
+func (e *execution) assignedPartition(brokers []kafkaproto.NodeID) Partition {
+	p := newPartition(brokers)
+	if len(brokers) > 2 && e.image.FeatureLevel() >= feature.Level12 {
+		p.Version++
+	}
+	return p
 }
 
 // candidates are all registered brokers, with what is on them.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // balance lets the balancer and the leaders work until nothing moves.
@@ -96,5 +97,23 @@ func TestBalance(t *testing.T) {
 	checkErr(t, "stale", row.Err, "INVALID_UPDATE_VERSION")
 	if !slices.Equal(m.image.Topic("t").Partitions[0].Replicas, p.Replicas) {
 		t.Error("it was made all the same")
+	}
+}
+
+func TestListedReplicasAreNotAsPlaced(t *testing.T) {
+	m := protectingMachine(t, feature.Level12, nil, "")
+	m.do(t, RegisterBroker{ID: 3, Directory: "dir2", Features: featureRanges(feature.Newest())})
+	listed := []kafkaproto.NodeID{3, 1, 2}
+	m.do(t, CreateTopics{Topics: []NewTopic{
+		{Name: "placed", Partitions: 1, Replication: 3},
+		{Name: "listed", Partitions: -1, Replication: -1, Assignment: []Assignment{{Replicas: listed}}},
+	}})
+
+	asPlaced := make(map[string]bool)
+	for _, p := range m.image.Cluster().Partitions {
+		asPlaced[p.Topic] = p.AsPlaced
+	}
+	if got, ok := asPlaced["listed"]; got || !ok || !asPlaced["placed"] {
+		t.Errorf("got %v", asPlaced)
 	}
 }
