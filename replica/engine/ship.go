@@ -177,10 +177,11 @@ func (r *replicated) fetch(m pb.Message) {
 	r.fetching = true
 	r.e.spawn(func(ctx context.Context) {
 		staged, snap, err := r.receive(ctx, node)
-		if !errors.Is(err, errStillNeeded) {
+		unwanted := errors.Is(err, errStillNeeded) || errors.Is(err, errReplicaRemoved)
+		if !unwanted {
 			r.e.store.Jobs().Report(jobs.Job{Name: "snapshot_transfer", Partition: r.p.tp}, err)
 		}
-		if err != nil && !errors.Is(err, errStillNeeded) {
+		if err != nil && !unwanted {
 			r.e.retryLog.Warn("failed to fetch a snapshot; the leader will retry",
 				"partition", r.p.tp.String(), "from", node, "error", err)
 		}
@@ -199,7 +200,10 @@ func (r *replicated) fetch(m pb.Message) {
 	})
 }
 
-var errStillNeeded = errors.New("the log may have the only copy of records that the snapshot omits")
+var (
+	errStillNeeded    = errors.New("the log may have the only copy of records that the snapshot omits")
+	errReplicaRemoved = errors.New("the replica has left this broker")
+)
 
 // receive stages the files that node ships.
 func (r *replicated) receive(ctx context.Context, node kafkaproto.NodeID) (*store.Staging, *pb.Snapshot, error) {
@@ -255,6 +259,9 @@ func (r *replicated) writeSegments(ctx context.Context, staged *store.Staging, l
 			}
 			if err != nil {
 				return err
+			}
+			if r.e.group(r.p.id) != r { // A reassignment may have been stopped because this disk is filling.
+				return errReplicaRemoved
 			}
 			if err := staged.Write(i, buf[:n]); err != nil {
 				return err
