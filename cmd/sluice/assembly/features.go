@@ -28,8 +28,8 @@ func (b *Broker) startFeatures(phase host.Phase) {
 	}, phase, features.All...)
 }
 
-// Problems returns the problems that the features see on this broker.
-func (b *Broker) Problems() []host.Problem { return b.parts.Problems() }
+// Problems returns the problems that the features and the balancer see on this broker.
+func (b *Broker) Problems() []host.Problem { return append(b.parts.Problems(), b.repairProblems()...) }
 
 // ServePeer handles a request that Simulation.Ask has carried, without blocking. A broker that is closed does not reply.
 func (b *Broker) ServePeer(from kafkaproto.NodeID, method uint16, body []byte, reply func([]byte, error)) {

@@ -19,8 +19,8 @@ func (e *env) clusterDrainCommand() *cobra.Command {
 		Short: "Reassign all replicas from the given brokers to other brokers",
 		Long: `Use this command to decommission a broker or to replace a permanently failed one. Partitions stay available.
 Sluice continues the reassignment after the command exits, and assigns no new replicas to the broker until you
-run "sluice cluster undrain". Apache Kafka has no drained state: each run starts up to 20 reassignments, and
---wait repeats until the broker is empty.`,
+run "sluice cluster undrain". Apache Kafka has no drained state: each run starts up to 20 copies from and to each
+broker, and --wait repeats until the broker is empty. The command warns if the copies will nearly fill a disk.`,
 		Example: `  sluice cluster drain 4 --wait
   sluice cluster drain 4 --dry-run
   sluice cluster undrain 4                        # cancel the drain`,
@@ -102,8 +102,8 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 		sizes := c.sizes(ctx)
 		next := reassign.PlanDrain(v.View, sizes, brokers)
 		p := pageOf(next.Plan, sizes)
-		if n := len(next.Staying); n > 0 && said == 0 && (o.dryRun || o.wait && !next.Stuck()) {
-			e.say("warning: %s cannot leave broker %s: %s", count(int64(n), "partition"), ids(brokers), strings.Join(next.Obstacles(), "; "))
+		if said == 0 {
+			e.warnOfDrain(&next, brokers, o)
 		}
 		if o.dryRun {
 			if o.form == "" {
@@ -150,9 +150,20 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 			pause(ctx, lastLook)
 		}
 		o.waiting = true
-		if err := e.settle(ctx, c, p.Moves); err != nil {
+		if err := e.settle(ctx, c, p.Moves, brokers...); err != nil {
 			return err
 		}
+	}
+}
+
+// warnOfDrain says, before anything is copied, what the drain cannot do and which disks it fills.
+func (e *env) warnOfDrain(d *reassign.Drain, brokers []int32, o *moveFlags) {
+	copies := (o.wait || d.LacksSpace) && !d.Stuck()
+	if n := len(d.Staying); n > 0 && (o.dryRun || copies) {
+		e.say("warning: %s cannot leave broker %s: %s", count(int64(n), "partition"), ids(brokers), strings.Join(d.Obstacles(), "; "))
+	}
+	if d.Warning != "" {
+		e.say("warning: %s", d.Warning)
 	}
 }
 

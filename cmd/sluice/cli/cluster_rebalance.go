@@ -21,7 +21,7 @@ func (e *env) clusterRebalanceCommand() *cobra.Command {
 		Short: "Balance replicas, disk usage, leaders and traffic across brokers",
 		Long: `Sluice rebalances automatically unless sluice.balancer.enable is false. Use this command to see the plan, its
 reasons and each broker's traffic, or to rebalance an Apache Kafka cluster. Each run starts up to 20 partition
-reassignments; --wait repeats until no reassignment improves the balance. Topics stay available. Unlike the
+reassignments for balance; --wait repeats until no reassignment improves the balance. Topics stay available. Unlike the
 controller, this command does not wait for saturated disks.`,
 		Example: `  sluice cluster rebalance --dry-run
   sluice cluster rebalance --wait
@@ -74,9 +74,9 @@ func (e *env) rebalance(ctx context.Context, c *client, o *moveFlags) error {
 	}
 }
 
-// settle waits until the moves are made, and no others are under way. That somebody else has changed one is
-// seen in the next plan.
-func (e *env) settle(ctx context.Context, c *client, moves []moveRow) error {
+// settle waits until the moves are made, and no others are under way. With brokers, only the partitions that have a replica
+// on one of them count. That somebody else has changed a move is seen in the next plan.
+func (e *env) settle(ctx context.Context, c *client, moves []moveRow, brokers ...int32) error {
 	moves = slices.DeleteFunc(slices.Clone(moves), func(m moveRow) bool { return m.Degraded })
 	if err := e.arrived(ctx, c, moves); err != nil && codeOf(err) != exitConflict {
 		return err
@@ -92,7 +92,7 @@ func (e *env) settle(ctx context.Context, c *client, moves []moveRow) error {
 			if err != nil {
 				return 0, err
 			}
-			return len(resp.Topics), kerr.ErrorForCode(resp.ErrorCode)
+			return countReassignments(resp, brokers), kerr.ErrorForCode(resp.ErrorCode)
 		})
 		if err != nil {
 			return kafkaf("list partition reassignments", err, "")
@@ -101,6 +101,18 @@ func (e *env) settle(ctx context.Context, c *client, moves []moveRow) error {
 			return nil
 		}
 	}
+}
+
+func countReassignments(resp *kmsg.ListPartitionReassignmentsResponse, brokers []int32) (n int) {
+	concerned := func(id int32) bool { return len(brokers) == 0 || slices.Contains(brokers, id) }
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if slices.ContainsFunc(p.Replicas, concerned) {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // leaderTries is how often leaders are asked to give way when nothing else is left to do.

@@ -243,6 +243,9 @@ func previewDrain(r *request, c *change, v *cluster.View, id int32) error {
 		c.warning = "The broker cannot be emptied. " + sentence(why) + " Until then it keeps " + plural(len(d.Staying), "replica") +
 			", but gives up its leaderships and receives no new replicas."
 	}
+	if d.Warning != "" {
+		c.warning += " " + sentence(d.Warning)
+	}
 	if d.Hidden > 0 {
 		c.warning += " This preview omits " + plural(d.Hidden, "replica") + " of topics that you may not describe."
 	}

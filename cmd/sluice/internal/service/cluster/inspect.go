@@ -136,7 +136,7 @@ func (b *Broker) probe(whole context.Context, c *service.Client, partitions int)
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)),
 		ConfigNames: []string{
 			drainKey, cordonKey, balancerKey, reserveKey, registryFindingsKey, unappliedKey, config.RemoteURLKey, config.UnconfirmedKey,
-			CopyRateKey, kafkaThrottleKey,
+			CopyRateKey, kafkaThrottleKey, config.MinFreeKey,
 		},
 	}}
 	resp, err := req.RequestWith(ctx, at)

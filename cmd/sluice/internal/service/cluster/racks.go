@@ -3,8 +3,10 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -18,6 +20,20 @@ func (v *View) Candidates(draining ...int32) (all []placement.Broker) {
 		})
 	}
 	return all
+}
+
+// MinFree returns the share of a disk that a repair leaves free. It is 0 for Apache Kafka and earlier releases.
+func (v *View) MinFree() (share float64) {
+	for _, b := range v.Brokers {
+		percent, err := strconv.Atoi(b.settings[config.MinFreeKey])
+		if err == nil && b.ID == v.Controller {
+			return float64(percent) / 100
+		}
+		if err == nil {
+			share = max(share, float64(percent)/100)
+		}
+	}
+	return share
 }
 
 // nameFullRacks corrects the advice to rebalance where a rack of sluice.leader.racks has no space for the replicas. The

@@ -33,6 +33,10 @@ type Drain struct {
 	All []Move
 	// Staying are the partitions that still have a replica on one of the brokers after those moves.
 	Staying []*cluster.Partition
+	// Warning says which brokers the drain leaves with less free space than a repair would, or is empty.
+	Warning string
+	// LacksSpace means that partitions stay because of the floor of free space.
+	LacksSpace bool
 
 	reasons []string // for Staying
 }
@@ -48,7 +52,11 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 		d.Hidden += v.Assigned[id].Hidden
 	}
 	d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return !onDrained(m.From) })
-	whole := wholeDrain(v, sizes, brokers)
+	unlimited := wholeDrain(v, sizes, brokers)
+	d.Warning = crowdedWarning(unlimited.Crowded, v.MinFree())
+	d.LacksSpace = len(unlimited.Unplaced) > 0
+
+	whole := planOf(unlimited, sizes)
 	last := make(map[cluster.Name]Move)
 	for _, m := range whole.Moves {
 		last[m.Name()] = m
@@ -70,10 +78,11 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 }
 
 // wholeDrain is the balancer's plan without its limits and without balancing, once the running moves have finished.
-func wholeDrain(v *cluster.View, sizes Sizes, brokers []int32) Plan {
+func wholeDrain(v *cluster.View, sizes Sizes, brokers []int32) placement.Plan {
 	c, l := placementOf(v, sizes, brokers), placement.DefaultLimits()
 	l.Moves, l.Reorders, l.Bytes, l.Tolerance = math.MaxInt, math.MaxInt, math.MaxInt64, math.MaxInt32
-	l.Gradual = 0
+	l.Gradual, l.Peers = 0, 0
+	l.MinFree = v.MinFree()
 	for i := range c.Partitions {
 		c.Partitions[i].Moving = false
 	}
@@ -81,12 +90,25 @@ func wholeDrain(v *cluster.View, sizes Sizes, brokers []int32) Plan {
 	whole.Held = slices.DeleteFunc(whole.Held, func(h placement.Held) bool {
 		return h.Why == placement.WhyNoMove || h.Why == placement.WhyBalanced || h.Why == placement.WhyLeaderRackFull
 	})
-	return planOf(whole, sizes)
+	return whole
+}
+
+func crowdedWarning(crowded []placement.Crowded, floor float64) string {
+	if len(crowded) == 0 {
+		return ""
+	}
+
+	var brokers []string
+	for _, c := range crowded {
+		brokers = append(brokers, fmt.Sprintf("%s (%.0f %%) on broker %d", wording.Bytes(c.Free), math.Floor(100*c.Share), c.Broker))
+	}
+	return fmt.Sprintf("the drain leaves producers less than the %.0f %% of free disk space that %s asks for: %s",
+		100*floor, config.MinFreeKey, wording.SomeOf(brokers))
 }
 
 // Stuck reports whether replicas are left, and none of them is moving or can move.
 func (d *Drain) Stuck() bool {
-	return len(d.Left) > 0 && !slices.ContainsFunc(d.Left, (*cluster.Partition).Moving) &&
+	return len(d.Left) > 0 && len(d.All) == 0 && !slices.ContainsFunc(d.Left, (*cluster.Partition).Moving) &&
 		!slices.ContainsFunc(d.Moves, func(m Move) bool { return len(m.Added()) > 0 })
 }
 

@@ -68,12 +68,11 @@ type Plan struct {
 // has been down, so none counts as lost.
 func Next(v *cluster.View, sizes Sizes, rates Rates, draining []int32) Plan {
 	limits := placement.DefaultLimits()
+	limits.MinFree = v.MinFree()
 	limits.AwayUnknown = v.Balances // Only a running balancer could disagree about the order.
 	c := placementOf(v, sizes, draining)
 	rates.describe(&c, &limits)
-	if rates.known {
-		markAdding(v, &c)
-	}
+	markCopies(v, &c, rates.known)
 
 	next := placement.Next(c, limits)
 	plan := planOf(next, sizes)
@@ -120,7 +119,10 @@ func planOf(next placement.Plan, sizes Sizes) Plan {
 	p := Plan{Moves: []Move{}, Held: []string{}, Before: next.Before, After: next.After}
 	for _, m := range next.Moves {
 		move := Move{Topic: m.Topic, Partition: m.Partition.Partition, From: convert[int32](m.From), To: convert[int32](m.To), Why: m.Reason()}
-		p.Moves = append(p.Moves, move.Weighed(sizes))
+		if !m.Reverts() {
+			move = move.Weighed(sizes)
+		}
+		p.Moves = append(p.Moves, move)
 	}
 	for _, h := range next.Held {
 		text := h.String()
@@ -204,12 +206,20 @@ func placementOf(v *cluster.View, sizes Sizes, draining []int32) placement.Clust
 	return out
 }
 
-// markAdding names the replicas that are still being copied, as the controller does. The traffic omits them. A plan may
-// also redirect them, so a drain and a plan for Apache Kafka leave them unmarked.
-func markAdding(v *cluster.View, c *placement.Cluster) {
+// markCopies names the replicas that are still being copied. If the plan may redirect them, as the controller does, its
+// traffic also omits them. A drain and a plan for Apache Kafka only count them.
+func markCopies(v *cluster.View, c *placement.Cluster, redirect bool) {
 	for i := range v.Partitions {
-		if p := &v.Partitions[i]; p.Moving() {
-			c.Partitions[i].Adding = convert[kafkaproto.NodeID](Move{From: p.Original(), To: p.Target()}.Added())
+		p := &v.Partitions[i]
+		if !p.Moving() {
+			continue
+		}
+
+		added := convert[kafkaproto.NodeID](Move{From: p.Original(), To: p.Target()}.Added())
+		if redirect {
+			c.Partitions[i].Adding = added
+		} else {
+			c.Partitions[i].Rebuilding = added
 		}
 	}
 }
