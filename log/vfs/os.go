@@ -103,7 +103,7 @@ func (o *OSFS) ReadDir(name string) ([]fs.DirEntry, error) {
 func (o *OSFS) Stat(name string) (fs.FileInfo, error) {
 	at := o.pins.locate(name)
 	defer at.release()
-	return confirmed(true, at.stat)
+	return confirmed(true, at.comparableStat)
 }
 
 // SyncDir implements FS.

@@ -121,18 +121,37 @@ func TestPinFollowsLinksButRemovesNothingBehindThem(t *testing.T) {
 
 // A key index stays valid only while the fingerprint of its segment does, also across releases.
 func TestPinnedStatEqualsThatOfThePath(t *testing.T) {
-	dir := t.TempDir()
-	o := pinned(t, dir)
-	create(t, o, dir+"/f", "content")
-	for _, name := range []string{dir, dir + "/f"} {
+	t.Chdir(t.TempDir())
+	succeed(t, os.Mkdir("data", 0o700))
+	o := pinned(t, "data")
+	create(t, o, "data/f", "content")
+	succeed(t, os.Mkdir("own", 0o700), os.Rename("data", "own/data"), os.Mkdir("data", 0o700), os.WriteFile("data/f", nil, 0o600))
+
+	for _, name := range []string{"data", "data/f"} {
 		got, err := o.Stat(name)
-		want, wantErr := os.Stat(name)
+		want, wantErr := os.Stat("own/" + name)
 		succeed(t, err, wantErr)
 		sameSys := *got.Sys().(*syscall.Stat_t) == *want.Sys().(*syscall.Stat_t)
 		if !sameSys || fs.FormatFileInfo(got) != fs.FormatFileInfo(want) || Fingerprint(got) != Fingerprint(want) {
 			t.Errorf("got %s with %+v, want %s with %+v", fs.FormatFileInfo(got), got.Sys(), fs.FormatFileInfo(want), want.Sys())
 		}
 	}
+}
+
+func TestSameFileKnowsTheFilesOfALockedDirectory(t *testing.T) {
+	dir, o := t.TempDir(), OS()
+	lock, err := o.Lock(dir + "/LOCK")
+	succeed(t, err)
+
+	for _, name := range []string{dir, dir + "/LOCK"} {
+		got, err := o.Stat(name)
+		want, wantErr := os.Stat(name)
+		succeed(t, err, wantErr)
+		if !os.SameFile(got, want) {
+			t.Errorf("%s differs from itself", name)
+		}
+	}
+	succeed(t, lock.Close())
 }
 
 func TestCheckPinOfARelativePath(t *testing.T) {

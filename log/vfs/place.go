@@ -91,6 +91,22 @@ func (p place) stat() (fs.FileInfo, error) {
 	return info, nil
 }
 
+// comparableStat is stat with a result that os.SameFile knows, as long as the name still leads to the same file.
+func (p place) comparableStat() (fs.FileInfo, error) {
+	info, err := p.stat()
+	own, pinned := info.(*statInfo)
+	if !pinned {
+		return info, err
+	}
+
+	if named, err := os.Stat(p.name); err == nil {
+		if id := named.Sys().(*syscall.Stat_t); id.Dev == own.stat.Dev && id.Ino == own.stat.Ino {
+			return named, nil
+		}
+	}
+	return own, nil
+}
+
 func (p place) readDir() ([]fs.DirEntry, error) {
 	dir, err := p.open(os.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
