@@ -90,8 +90,12 @@ func (n *Node) warnOfLoopbackNames(ctx context.Context) string {
 	return warnings[0].Text
 }
 
-// isInterfaceAddress reports whether a network interface of this machine has an address.
-func isInterfaceAddress(ip netip.Addr) bool {
+// isLocalAddress reports whether an address leads to this machine. Its interfaces list only one of the loopback addresses.
+func isLocalAddress(ip netip.Addr) bool {
+	if ip.IsLoopback() || ip.Unmap().IsUnspecified() {
+		return true
+	}
+
 	own, _ := net.InterfaceAddrs() // Without the list, no address is known to be local.
 	return slices.ContainsFunc(own, func(a net.Addr) bool {
 		subnet, ok := a.(*net.IPNet)

@@ -83,9 +83,7 @@ func isOwnHost(ctx context.Context, addr string) bool {
 		return true
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool {
-		return !ip.IsLoopback() && !ip.Unmap().IsUnspecified() && !isInterfaceAddress(ip)
-	})
+	return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !isLocalAddress(ip) })
 }
 
 // loopsBack reports whether a connection to addr arrives at the listen address, as it does through a proxy or a service

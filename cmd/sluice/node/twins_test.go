@@ -238,3 +238,13 @@ func TestOneNameForAllBrokers(t *testing.T) {
 		})
 	}
 }
+
+// TestSoleSeedWithTwoLoopbackAddresses covers a hosts file that gives the machine's name both 127.0.0.1 and 127.0.1.1.
+func TestSoleSeedWithTwoLoopbackAddresses(t *testing.T) {
+	onNamedHosts(t, func(t *testing.T, h *namedHosts) {
+		p := h.add(map[string]string{"sluice.seeds": "machine:9093"})
+		h.point("machine", p, h.add(nil))
+		p.launch()
+		h.ready(p)
+	})
+}
