@@ -76,12 +76,16 @@ func (f *Founding) resolve(ctx context.Context, seed string) (addresses []seedAd
 	return f.mu.machine.names.addressesOf(seed, ips), err
 }
 
-// addressesOf adds the companions to the result of a lookup.
+// addressesOf adds the companions to the result of a lookup, and with them this broker's own addresses.
 func (n *seedNames) addressesOf(seed string, ips []netip.Addr) (addresses []seedAddress) {
 	for _, ip := range ips {
 		addresses = append(addresses, seedAddress{seed: seed, ip: ip})
 	}
-	for _, a := range n.companions {
+	if len(n.companions) == 0 {
+		return addresses
+	}
+
+	for _, a := range slices.Concat(n.companions, n.ledHere) {
 		if a.seed == seed && !slices.Contains(addresses, a) {
 			addresses = append(addresses, a)
 		}

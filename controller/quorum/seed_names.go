@@ -36,8 +36,8 @@ type sighting struct {
 // seedNames is the part of founding that knows that a name can lead to several brokers (Q20). It is pure.
 //
 // The brokers behind a sole seed choose one founder: the first in the order of byPrecedence. It needs the promise of all
-// that it sees, and a broker that has promised keeps asking the founder even if the name no longer has its address. So two
-// brokers never both bootstrap if one of them sees the other.
+// that it has seen, and each broker keeps asking those even if the name no longer has their addresses. So two brokers never
+// both bootstrap if one of them has seen the other, also if each lookup returns only one address.
 type seedNames struct {
 	// The following describe the last round.
 	at     map[string]seedAddress // by the keys of founding.heard
@@ -46,9 +46,9 @@ type seedNames struct {
 	shared bool                   // the sole seed leads to this broker and to others
 	silent []seedAddress          // of the sole seed, where another broker may be
 
-	companions []seedAddress // where another broker has shared the sole seed with this one
+	companions []seedAddress // where the sole seed has led to another broker that may bootstrap
 	ledHere    []seedAddress
-	balanced   string // an address that has led to this broker, and later to another
+	balanced   string // an address that has led both to this broker and to another
 	sawMember  bool
 }
 
@@ -101,7 +101,7 @@ func (f *founding) remember(s sighting) {
 	if mine && !wasMine {
 		n.ledHere = append(n.ledHere, s.seedAddress)
 	}
-	if !mine && wasMine {
+	if (!mine && wasMine) || (mine && slices.Contains(n.companions, s.seedAddress)) {
 		n.balanced = s.seedAddress.String()
 	}
 }
@@ -115,10 +115,10 @@ func (n *seedNames) observeSoleSeed(all, responded []sighting, directory string)
 		switch {
 		case s.card == nil:
 			alike := slices.ContainsFunc(responded, func(r sighting) bool { return r.sameKind(s.seedAddress) })
-			if companion || (alike && !s.local) {
+			if (companion && n.own != "") || (alike && !s.local) {
 				n.silent = append(n.silent, s.seedAddress)
 			}
-		case n.shared && isOther(s) && !companion && len(n.companions) < maxSeeds:
+		case (n.shared || s.card.ClusterID == "") && isOther(s) && !companion && len(n.companions) < maxSeeds:
 			n.companions = append(n.companions, s.seedAddress)
 		}
 	}

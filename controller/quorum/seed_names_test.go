@@ -52,6 +52,9 @@ func TestNamesWithSeveralAddresses(t *testing.T) {
 		"a load balancer": {want: "different brokers in turn; list each", rounds: func(own, other, _ *card) [][]sighting {
 			return [][]sighting{{at(sharedName, "10.0.0.9", own)}, {at(sharedName, "10.0.0.9", other)}, {at(sharedName, "10.0.0.9", own)}}
 		}},
+		"a load balancer that begins elsewhere": {want: "different brokers in turn", rounds: func(own, other, _ *card) [][]sighting {
+			return [][]sighting{{at(sharedName, "10.0.0.9", other)}, {at(sharedName, "10.0.0.9", own)}}
+		}},
 		"twins among several seeds": {seeds: []string{"other:1"}, want: "addresses of different brokers; list each",
 			rounds: func(own, other, _ *card) [][]sighting {
 				return [][]sighting{{at(sharedName, "10.0.0.1", own), at(sharedName, "10.0.0.2", other)}}
@@ -92,6 +95,8 @@ type sharedNameModel struct {
 	rng     *rand.Rand
 	brokers []*namedBroker // in the order in which the name has got their addresses
 	faults  bool
+	// rotates means that a lookup returns one address, of any broker.
+	rotates bool
 }
 
 // ask looks the name up. A stale result lacks the newest addresses. A broker that restarts forgets what it has seen, so its
@@ -105,6 +110,9 @@ func (m *sharedNameModel) ask(b *namedBroker) {
 	var ips []netip.Addr
 	for _, i := range m.rng.Perm(count) {
 		ips = append(ips, m.brokers[i].ip)
+	}
+	if m.rotates {
+		ips = ips[:1]
 	}
 
 	b.round = []sighting{}
@@ -173,6 +181,50 @@ func TestSharedNameHistories(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestRotatingNameHistories starts brokers behind a name server that returns one address at a time. A broker that has seen
+// another must not bootstrap beside it, and none may wait forever.
+func TestRotatingNameHistories(t *testing.T) {
+	for seed := range uint64(1000) {
+		m := &sharedNameModel{rng: rand.New(rand.NewPCG(seed, 6)), rotates: true}
+		for i := range byte(2 + m.rng.IntN(3)) {
+			b := &namedBroker{ip: netip.AddrFrom4([4]byte{10, 0, 0, i + 1})}
+			b.own = card{Directory: uuid(i + 1), Seeds: []string{sharedName}, Node: -1}
+			m.brokers = append(m.brokers, b)
+		}
+
+		var seen [][2]*namedBroker
+		for range 600 {
+			b := m.brokers[m.rng.IntN(len(m.brokers))]
+			for _, s := range b.round {
+				seen = append(seen, [2]*namedBroker{b, m.brokers[s.ip.As4()[3]-1]})
+			}
+			if b.decided == nil && b.round != nil && isTwoClusters(b.round) {
+				b.round, b.decided = nil, &Membership{Founders: []Founder{{}}} // It exits with an error.
+			}
+			m.step(t, b)
+		}
+
+		founded := func(b *namedBroker) bool { return b.decided.Founders[0].Directory == b.own.Directory }
+		for _, pair := range seen {
+			if pair[0].decided == nil || pair[1].decided == nil {
+				t.Fatalf("seed %d: %s or %s still waits", seed, pair[0].ip, pair[1].ip)
+			}
+			if pair[0] != pair[1] && founded(pair[0]) && founded(pair[1]) {
+				t.Fatalf("seed %d: %s has seen %s, and both have bootstrapped", seed, pair[0].ip, pair[1].ip)
+			}
+		}
+	}
+}
+
+// isTwoClusters reports whether members of different clusters have responded, which brokers that never saw each other can found.
+func isTwoClusters(round []sighting) bool {
+	ids := map[string]bool{"": true}
+	for _, s := range round {
+		ids[s.card.ClusterID] = true
+	}
+	return len(ids) > 2
 }
 
 // oneLiveAddress is a name whose first address responds. The other drops all packets.
