@@ -50,7 +50,9 @@ func (f *Founding) ask(ctx context.Context, seeds []string) [][]sighting {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
 			if len(addresses) > 1 {
-				spare.add(addresses[j], func() { f.o.Clock.AfterFunc(spareAddressWait, cancel) })
+				spare.add(addresses[j], func() {
+					f.o.Clock.AfterFunc(spareAddressWait, func() { spare.cancelIfSpare(addresses[j], cancel) })
+				})
 			}
 			round[i][j] = f.askAt(ctx, addresses[j])
 			spare.ended(round[i][j])
@@ -139,13 +141,26 @@ func (s *spareCalls) ended(result sighting) {
 
 func (s *spareCalls) shortenLocked() {
 	s.pending = slices.DeleteFunc(s.pending, func(c spareCall) bool {
-		spare := slices.ContainsFunc(s.responses, func(r sighting) bool {
-			return r.card.ClusterID != "" || (r.seed == c.at.seed && !r.sameKind(c.at) && !s.respondsLike(c.at))
-		})
+		spare := s.isSpareLocked(c.at)
 		if spare {
 			c.shorten()
 		}
 		return spare
+	})
+}
+
+// cancelIfSpare ends a shortened request, unless its kind of address has responded in the meantime.
+func (s *spareCalls) cancelIfSpare(at seedAddress, cancel func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isSpareLocked(at) {
+		cancel()
+	}
+}
+
+func (s *spareCalls) isSpareLocked(at seedAddress) bool {
+	return slices.ContainsFunc(s.responses, func(r sighting) bool {
+		return r.card.ClusterID != "" || (r.seed == at.seed && !r.sameKind(at) && !s.respondsLike(at))
 	})
 }
 

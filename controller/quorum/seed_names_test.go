@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const sharedName = "broker:1"
@@ -263,4 +265,37 @@ func TestRoundWaitsOnlyForAddressesThatMatter(t *testing.T) {
 			}
 		})
 	}
+}
+
+// delayedAddresses is a name whose addresses each respond after a time.
+type delayedAddresses struct {
+	Caller
+	delays map[netip.Addr]time.Duration
+}
+
+func (d delayedAddresses) Lookup(context.Context, string) ([]netip.Addr, error) {
+	return slices.Collect(maps.Keys(d.delays)), nil
+}
+
+func (d delayedAddresses) CallAt(ctx context.Context, _ string, ip netip.Addr, _ uint16, _ []byte) ([]byte, error) {
+	if err := task.Sleep(ctx, clock.System, d.delays[ip]); err != nil {
+		return nil, err
+	}
+	return card{Directory: uuid(1), Node: -1}.encode()
+}
+
+func TestRoundWaitsForDistantBrokerOnBothIPVersions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		names := delayedAddresses{delays: map[netip.Addr]time.Duration{
+			netip.MustParseAddr("fd00::1"): time.Millisecond, netip.MustParseAddr("10.0.0.1"): 2 * time.Millisecond,
+			netip.MustParseAddr("fd00::2"): 2 * spareAddressWait, netip.MustParseAddr("10.0.0.2"): 2 * spareAddressWait,
+		}}
+		f := &Founding{o: FoundOptions{Transport: names, Clock: clock.System}}
+
+		for _, s := range f.ask(t.Context(), []string{sharedName})[0] {
+			if s.card == nil {
+				t.Errorf("%s: %v", s.ip, s.err)
+			}
+		}
+	})
 }
