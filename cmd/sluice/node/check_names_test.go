@@ -57,3 +57,21 @@ func TestLoopbackNames(t *testing.T) {
 		}
 	}
 }
+
+func TestPlaceOfAddresses(t *testing.T) {
+	isLocal := func(ip netip.Addr) bool { return ip.IsLoopback() || ip.String() == "10.0.0.1" }
+	for addresses, want := range map[string]hostPlace{
+		"10.0.0.1":                   hostIsOwn,
+		"127.0.1.1 10.0.0.1":         hostIsOwn,
+		"10.0.0.2 10.0.0.1 10.0.0.3": hostIsShared,
+		"10.0.0.2 10.0.0.3":          hostIsUnknown,
+		"10.0.0.1 fd00::2":           hostIsUnknown,
+		"10.0.0.1 203.0.113.1":       hostIsUnknown,
+		"127.0.1.1 203.0.113.1":      hostIsUnknown,
+	} {
+		ips, err := hostsFile{"broker": addresses}.LookupNetIP(t.Context(), "ip", "broker")
+		if got := placeOfAddresses(ips, isLocal); got != want || err != nil {
+			t.Errorf("%s: got %d (%v), want %d", addresses, got, err, want)
+		}
+	}
+}

@@ -60,8 +60,11 @@ func (n *Node) resolveSoleSeed(ctx context.Context, fsys vfs.FS, member bool) er
 // isSelf waits until it knows whether an address with one of this node's ports leads to this node.
 func (n *Node) isSelf(ctx context.Context, addr string) (bool, error) {
 	for logged := false; ctx.Err() == nil; logged = true {
-		if isOwnHost(ctx, addr) {
+		switch placeOf(ctx, addr) {
+		case hostIsOwn:
 			return true, nil
+		case hostIsShared: // A probe would make a single node of each broker that reaches itself.
+			return false, nil
 		}
 		self, err := loopsBack(ctx, n.o.Machine.Network, addr, n.config.Broker().Peer.Listener.Addr())
 		if err == nil {
@@ -76,14 +79,44 @@ func (n *Node) isSelf(ctx context.Context, addr string) (bool, error) {
 	return false, ctx.Err()
 }
 
-// isOwnHost reports whether the host of an address is this machine's name or resolves only to its interfaces.
-func isOwnHost(ctx context.Context, addr string) bool {
+// hostPlace is what the name and the addresses of a host say about it.
+type hostPlace uint8
+
+const (
+	hostIsUnknown hostPlace = iota
+	hostIsOwn               // It is this machine's name, or resolves only to this machine.
+	hostIsShared            // It resolves to this machine and to others, as the name of a scaled service does.
+)
+
+func placeOf(ctx context.Context, addr string) hostPlace {
 	host, _, _ := net.SplitHostPort(addr) // SoleSeed has checked it.
 	if name, err := os.Hostname(); err == nil && strings.EqualFold(name, host) {
-		return true
+		return hostIsOwn
 	}
+
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !isLocalAddress(ip) })
+	if err != nil {
+		return hostIsUnknown
+	}
+	return placeOfAddresses(ips, isLocalAddress)
+}
+
+// placeOfAddresses compares only addresses of one kind, because one host can have a translated address of another.
+func placeOfAddresses(ips []netip.Addr, isLocal func(netip.Addr) bool) hostPlace {
+	foreign := slices.DeleteFunc(slices.Clone(ips), isLocal)
+	if len(foreign) == 0 {
+		return hostIsOwn
+	}
+
+	for _, ip := range ips {
+		alike := func(other netip.Addr) bool {
+			return other.Unmap().Is4() == ip.Unmap().Is4() && other.IsPrivate() == ip.IsPrivate()
+		}
+		if isLocal(ip) && !ip.IsLoopback() && slices.ContainsFunc(foreign, alike) {
+			return hostIsShared
+		}
+	}
+	return hostIsUnknown
 }
 
 // loopsBack reports whether a connection to addr arrives at the listen address, as it does through a proxy or a service
