@@ -65,7 +65,10 @@ func survivesReload(t *testing.T, m *machine) {
 
 // restartsAfterPanic sends SIGQUIT, on which the Go runtime ends the process as it does after a panic.
 func restartsAfterPanic(t *testing.T, m *machine) {
-	m.run("sudo systemctl start sluice; sudo systemctl kill --signal QUIT sluice")
+	m.run("sudo systemctl start sluice")
+	m.run("grep -E '^Max core file size +1 +1 ' /proc/" + m.property("MainPID") + "/limits") // Only this limit stops a piped dump.
+
+	m.run("sudo systemctl kill --signal QUIT sluice")
 	m.await("systemctl show sluice --property NRestarts | grep -x NRestarts=1")
 	m.await("systemctl is-active sluice")
 }
