@@ -24,6 +24,7 @@ var onlineActions = []action{
 	{"trim", (*world).trim},
 	{"restart", (*world).restart},
 	{"kill a broker", (*world).kill},
+	{"lose a broker until it is repaired", (*world).loseBroker},
 	{"kill all brokers", (*world).killAll},
 	{"kill a consumer", (*world).killAConsumer},
 	{"produce invalid records", (*world).produceInvalid},
@@ -148,6 +149,32 @@ func (w *world) kill() {
 	w.Brokers[broker-1].Kill()
 	w.Sluice("consume -e " + letterTopic)
 	w.Start(broker)
+}
+
+// loseBroker keeps a broker down until the balancer has rebuilt its replicas of the topics that have three.
+func (w *world) loseBroker() {
+	broker := w.brokers()[0]
+	w.do("config set broker sluice.balancer.enable=true sluice.balancer.lost.after.ms=1000")
+	w.log("losing broker %d", broker)
+	w.Brokers[broker-1].Kill()
+
+	admin := kadm.NewClient(w.Connect())
+	defer admin.Close()
+	w.Eventually(func() error {
+		topics, err := admin.ListTopics(w.T.Context())
+		for _, t := range w.topics {
+			for _, p := range topics[t.name].Partitions {
+				if t.replicas == 3 && slices.Contains(p.Replicas, int32(broker)) {
+					return fmt.Errorf("%s/%d is on %v", t.name, p.Partition, p.Replicas)
+				}
+			}
+		}
+		return err
+	})
+
+	w.do("config set broker sluice.balancer.enable=false")
+	w.Start(broker)
+	w.do("config set broker --unset sluice.balancer.lost.after.ms")
 }
 
 func (w *world) killAll() {
