@@ -29,23 +29,25 @@ func (d *durations) evacuate(t *testing.T, m *production) Plan {
 	return last
 }
 
-// requireReturn requires that the lost brokers' return restores the racks with one copy for each partition that lacks one.
+// requireReturn requires that the return of the lost brokers restores the racks, and copies little more than they have lost.
 func requireReturn(t *testing.T, m *production) {
 	t.Helper()
 	m.bringBack()
-	w, needed := newWork(m.Cluster, m.limits), int64(0)
-	for _, p := range w.parts {
-		needed += int64(oneIf(w.shared(p.Replicas) > 0)) * p.Bytes
+	var lost int64
+	for i, p := range m.Partitions {
+		for _, id := range missing(m.twin[i], p.Replicas) {
+			lost += int64(oneIf(m.broker(id).Returned)) * p.Bytes
+		}
 	}
 
 	m.run()
 	m.wait()
 	checkRacks(t, m.Cluster)
-	if needed > 0 && m.racks > 0 {
-		t.Logf("the return copies %.2f times the least bytes", float64(m.copied)/float64(needed))
+	if lost > 0 {
+		t.Logf("the return copies %.2f times the lost bytes", float64(m.copied)/float64(lost))
 	}
-	if m.racks > 0 && len(m.Brokers) == 2*m.racks && m.copied > needed*11/10+m.Brokers[0].Disk.Total/10 {
-		t.Errorf("the return copies %d bytes, and %d suffice", m.copied, needed)
+	if m.racks > 0 && m.copied > lost*11/10+m.Brokers[0].Disk.Total/10 {
+		t.Errorf("the return copies %d bytes, and %d were lost", m.copied, lost)
 	}
 }
 
