@@ -137,7 +137,7 @@ func (x *exchange) begin(r sessionRequest, mayRenew bool) (sessionStep, error) {
 		})
 	}
 	if r.epoch == closeEpoch || step.reconnected {
-		x.s.release(x.sessionKey)
+		x.s.release(x.sessionKey, nil)
 	}
 	return step, nil
 }

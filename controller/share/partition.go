@@ -177,9 +177,10 @@ func (p *partition) acknowledge(member string, acks []window.Ack, deferred bool,
 
 var errNotAcquired = kafkaproto.Faultf(kerr.InvalidRecordState, "this member holds no acquisition locks on the current leader")
 
-func (p *partition) releaseMember(member string) {
+func (p *partition) releaseMember(member string, e *ending) {
 	p.whileOpen(func() {
-		if p.window != nil {
+		takenOver := e != nil && e.takenOver.Load() // A new session sets it before it acquires records under mu.
+		if p.window != nil && !takenOver {
 			p.window.ReleaseMember(member)
 		}
 	})

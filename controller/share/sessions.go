@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -46,6 +47,14 @@ type session struct {
 	partitions []kafkaproto.PartitionID // sorted; replaced, never modified
 	fetch      *exchange                // the latest, which may still wait
 	deferrals  *deferrals
+	ending     *ending // set when the end of conn removes it
+}
+
+// ending is a session that has ended with its connection, until its records are released. Locks name only the member, so a
+// new session of that member takes the release over. A later release would include the new session's records.
+type ending struct {
+	fetch     *exchange
+	takenOver atomic.Bool
 }
 
 // sessions is the share sessions of a broker.
@@ -53,6 +62,7 @@ type sessions struct {
 	mu      sync.Mutex
 	byKey   map[sessionKey]*session
 	byConn  map[uint64][]*session
+	endings map[sessionKey]*ending
 	closed  bool
 	charges usage.Book
 }
@@ -114,6 +124,11 @@ func (ss *sessions) step(r sessionRequest, limit int) (sessionStep, error) {
 		if s != nil {
 			step.reconnected = s.conn != r.conn
 			ss.unlink(s)
+		} else if e := ss.endings[r.sessionKey]; e != nil {
+			e.takenOver.Store(true)
+			delete(ss.endings, r.sessionKey)
+			step.superseded = e.fetch
+			step.reconnected = true
 		}
 		s = &session{sessionKey: r.sessionKey, deferrals: new(deferrals)}
 		ss.add(s, r.conn)
@@ -156,6 +171,7 @@ func (s *session) quiet(now int64) bool { return now-s.heard >= quietMs }
 func (ss *sessions) add(s *session, conn uint64) {
 	if ss.byKey == nil {
 		ss.byKey, ss.byConn = make(map[sessionKey]*session), make(map[uint64][]*session)
+		ss.endings = make(map[sessionKey]*ending)
 	}
 	s.conn, s.detached = conn, false
 	ss.byKey[s.sessionKey], ss.byConn[conn] = s, append(ss.byConn[conn], s)
@@ -181,10 +197,21 @@ func (ss *sessions) disconnect(conn uint64, now int64, longLocks func(group stri
 	for _, s := range slices.Clone(ss.byConn[conn]) {
 		if s.detached = s.quiet(now) && longLocks(s.group); !s.detached {
 			ss.remove(s)
+			s.ending = &ending{fetch: s.fetch}
+			ss.endings[s.sessionKey] = s.ending
 		}
 		all = append(all, *s)
 	}
 	return all
+}
+
+// forget drops an ending whose records have been released.
+func (ss *sessions) forget(key sessionKey, e *ending) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	if ss.endings[key] == e {
+		delete(ss.endings, key)
+	}
 }
 
 // sweep removes the detached sessions whose members hold no locks. It calls holdsLocks without the mutex.
@@ -227,7 +254,8 @@ func (s *Service) Disconnected(conn uint64) {
 	longLocks := func(group string) bool { return s.settings(group).LockDuration > clientIdleTimeout }
 	for _, ended := range s.sessions.disconnect(conn, s.now().Steady, longLocks) {
 		if ended.fetch.stop(); !ended.detached {
-			s.release(ended.sessionKey)
+			s.release(ended.sessionKey, ended.ending)
+			s.sessions.forget(ended.sessionKey, ended.ending)
 		}
 	}
 }
@@ -243,8 +271,9 @@ func (s *Service) holdsLocks(key sessionKey) bool {
 	})
 }
 
-func (s *Service) release(key sessionKey) {
+// release frees a member's records. If it does so for an ending, it stops once a new session has taken that over.
+func (s *Service) release(key sessionKey, e *ending) {
 	for _, p := range s.partitions.ofGroup(key.group) {
-		p.releaseMember(key.member)
+		p.releaseMember(key.member, e)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
@@ -34,6 +35,26 @@ func TestShareLockExpiryAndRenewal(t *testing.T) {
 		q.expectStart(0)
 		q.restart()
 		q.expect("a#2 c#3")
+	})
+}
+
+// The member reconnects while the broker is still ending its old session.
+func TestShareDisconnectSparesTheNextSession(t *testing.T) {
+	runQueue(t, func(q *queue) {
+		q.produce("a")
+		q.expect("a")
+
+		waiting := q.request
+		var next delivery
+		q.API.Shares.Fetch(1, &waiting, nil, func(*share.FetchResult) {
+			q.produce("b")
+			q.request.ShareSessionEpoch = 0
+			next = q.expect("a#2 b")
+		})
+		q.API.Shares.Disconnected(1)
+
+		q.ackAll(next, ackAccept)
+		q.expectStart(2)
 	})
 }
 
