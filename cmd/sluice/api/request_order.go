@@ -41,6 +41,8 @@ type place struct {
 	previous, next *Request
 	held           response
 
+	waited time.Duration // for earlier requests, while it was postponed or its response was held
+
 	// These are times of Clock.Steady, or 0.
 	waitingSince time.Duration // when it was postponed or its response was held
 	endBy        atomic.Int64  // when a Fetch must stop waiting, for the sake of a later request
@@ -236,6 +238,7 @@ func (o *requestOrder) advance(b *Broker, borrowed bool) {
 		}
 		o.mu.Unlock()
 
+		r.place.waited = b.Clock.Steady() - r.place.waitingSince
 		switch {
 		case held != nil:
 			held.respond()

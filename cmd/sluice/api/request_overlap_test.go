@@ -67,6 +67,9 @@ func TestEndDoesNotGoBackBehindAWaitingFetch(t *testing.T) {
 				t.Errorf("response %d has the end %d, want 1", i, end)
 			}
 		}
+		if took := time.Duration(r.broker.Stats.API(int16(kmsg.ListOffsets)).TotalNano.Load()); took >= time.Second {
+			t.Errorf("the latency of ListOffsets is %v, and so includes the fetch's wait", took)
+		}
 	})
 }
 

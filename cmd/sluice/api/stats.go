@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/sluicelog/sluice/controller/quota"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/log/view"
@@ -72,8 +74,8 @@ func (s *Stats) answered(r *Request, size int) {
 	}
 	a := s.API(r.Key)
 	took := r.broker.Clock.Now().Sub(r.Received)
-	if p := &r.place; p.waitingSince != 0 && !p.postponed { // A held response has waited for other requests, not for its own.
-		took = max(took-(r.broker.Clock.Steady()-p.waitingSince), 0)
+	if r.Key != int16(kmsg.Fetch) { // Only a Fetch counts its time behind earlier requests as its own wait.
+		took = max(took-r.place.waited, 0)
 	}
 	a.Requests.Add(1)
 	a.BytesIn.Add(int64(r.size))
