@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,6 +30,9 @@ const (
 	moving = "moving" // changes its leader
 	idle   = "idle"   // changes a setting
 )
+
+// seeking is a share group whose start offset follows the writes to busy.
+const seeking = "seeking"
 
 const (
 	lanes = 128
@@ -57,7 +61,7 @@ func TestResponsesNeverGoBack(t *testing.T) {
 
 			for _, what := range []string{
 				"end", "log end", "stable offset", "log start", "newest record", "leader epoch", "committed offset", "generation",
-				"member epoch", "producer epoch", "last write", "setting",
+				"member epoch", "producer epoch", "last write", "setting", "share start offset", "streams member epoch",
 			} {
 				if n := w.rises[what]; n < lanes && !t.Failed() {
 					t.Errorf("seed %d: the %s rose only %d times, so it was hardly tested", seed, what, n)
@@ -110,7 +114,8 @@ type changingCluster struct {
 
 func newChangingCluster(t *testing.T) *changingCluster {
 	s := startWithCoordinatorsOnBroker1(t, "group.initial.rebalance.delay.ms=0", "share.coordinator.state.topic.num.partitions=1",
-		"group.consumer.assignment.interval.ms=0", "group.share.assignment.interval.ms=0")
+		"group.consumer.assignment.interval.ms=0", "group.share.assignment.interval.ms=0",
+		"group.streams.assignment.interval.ms=0", "group.streams.initial.rebalance.delay.ms=0")
 	w := &changingCluster{Site: s, ids: map[string][16]byte{}, rises: map[string]int{}}
 
 	c := dialBroker1(s)
@@ -170,6 +175,13 @@ func (w *changingCluster) change(ctx context.Context, wg *sync.WaitGroup) {
 	})
 
 	repeat(func(c wire, n int64) error { return c.mustSucceed(commitBusy(busy, n)) })
+	repeat(func(c wire, _ int64) error {
+		time.Sleep(scriptRoundTrip)
+		_, err := c.exchange(&kmsg.AlterShareGroupOffsetsRequest{GroupID: seeking, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+			Topic: busy, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: w.written.Load()}},
+		}}})
+		return err
+	})
 	repeat(func(c wire, n int64) error {
 		return c.mustSucceed(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: idle,
@@ -196,6 +208,11 @@ func (w *changingCluster) send(pipelines [][]probe) {
 		c := dialBroker1(w.Site)
 		l := &lane{changingCluster: w, script: newScript(fmt.Sprint("lane", i), bumpingSeed), highest: map[fact]sighting{}}
 		wg.Go(func() {
+			if err := l.startProducer(c); err != nil {
+				w.T.Errorf("InitProducerId: %v", err)
+				return
+			}
+
 			for _, pipeline := range share {
 				if err := l.send(c, pipeline); err != nil {
 					w.T.Errorf("%v: %v", l.pipeline, err)
@@ -231,6 +248,18 @@ type sighting struct {
 func (l *lane) next() int64 {
 	l.counter++
 	return l.counter
+}
+
+func (l *lane) startProducer(c wire) error {
+	responses, err := c.exchange(l.initProducer())
+	if err != nil {
+		return err
+	}
+
+	resp := responses[0].(*kmsg.InitProducerIDResponse)
+	l.producer = resp.ProducerID
+	l.epoch = resp.ProducerEpoch
+	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
 func (l *lane) send(c wire, pipeline []probe) error {

@@ -48,6 +48,12 @@ var probes = map[string][]probe{
 	"DescribeConfigs":         {describeRetention},
 	"DescribeQuorum":          {describeQuorum},
 
+	"EndTxn":                    {abort},
+	"ShareAcknowledge":          {shareAcknowledge},
+	"DescribeShareGroupOffsets": {shareOffsets},
+	"StreamsGroupHeartbeat":     {streamsHeartbeat},
+	"StreamsGroupDescribe":      {streamsDescribe},
+
 	"ElectLeaders":   {fixed(&kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{}})},
 	"Mirrors":        {fixed(&mirrors.Request{Action: mirrors.Describe})},
 	"RestoreCluster": {fixed(&restore.Request{Action: restore.Describe})},
@@ -56,14 +62,13 @@ var probes = map[string][]probe{
 	"FindCoordinator": nil, "Heartbeat": nil, "LeaveGroup": nil, "SyncGroup": nil, "DescribeGroups": nil, "ListGroups": nil,
 	"DeleteGroups": nil, "OffsetDelete": nil, "SaslHandshake": nil, "SaslAuthenticate": nil, "ApiVersions": nil,
 	"CreateTopics": nil, "DeleteTopics": nil, "CreatePartitions": nil, "AlterConfigs": nil, "IncrementalAlterConfigs": nil,
-	"AddPartitionsToTxn": nil, "AddOffsetsToTxn": nil, "EndTxn": nil, "WriteTxnMarkers": nil, "TxnOffsetCommit": nil,
+	"AddPartitionsToTxn": nil, "AddOffsetsToTxn": nil, "WriteTxnMarkers": nil, "TxnOffsetCommit": nil,
 	"ListTransactions": nil, "DescribeAcls": nil, "CreateAcls": nil, "DeleteAcls": nil, "ListConfigResources": nil,
 	"AlterReplicaLogDirs": nil, "DescribeLogDirs": nil, "AlterPartitionReassignments": nil, "ListPartitionReassignments": nil,
 	"CreateDelegationToken": nil, "RenewDelegationToken": nil, "ExpireDelegationToken": nil, "DescribeDelegationToken": nil,
 	"DescribeClientQuotas": nil, "AlterClientQuotas": nil, "DescribeUserScramCredentials": nil, "AlterUserScramCredentials": nil,
 	"UpdateFeatures": nil, "DescribeCluster": nil, "UnregisterBroker": nil, "UnregisterController": nil,
-	"AddRaftVoter": nil, "RemoveRaftVoter": nil, "ShareAcknowledge": nil, "DescribeShareGroupOffsets": nil,
-	"AlterShareGroupOffsets": nil, "DeleteShareGroupOffsets": nil, "StreamsGroupHeartbeat": nil, "StreamsGroupDescribe": nil,
+	"AddRaftVoter": nil, "RemoveRaftVoter": nil, "AlterShareGroupOffsets": nil, "DeleteShareGroupOffsets": nil,
 	"StreamsGroupTopologyDescriptionUpdate": nil,
 }
 
@@ -204,6 +209,32 @@ func shareFetch(topic string) probe {
 	}
 }
 
+// shareAcknowledge closes the session of shareFetch(moving). Its response names the leader if that is another broker.
+func shareAcknowledge(l *lane) (kmsg.Request, func(kmsg.Response)) {
+	req := &kmsg.ShareAcknowledgeRequest{
+		Version: 1, GroupID: new("workers"), MemberID: new(l.plain + moving), ShareSessionEpoch: -1,
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: l.ids[moving], Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{}}}},
+	}
+	return req, reading(func(resp *kmsg.ShareAcknowledgeResponse) {
+		for _, t := range resp.Topics {
+			if leader := t.Partitions[0].CurrentLeader; leader.LeaderID > 0 {
+				l.shows("leader epoch", moving, int64(leader.LeaderEpoch))
+			}
+		}
+	})
+}
+
+func shareOffsets(l *lane) (kmsg.Request, func(kmsg.Response)) {
+	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: seeking}}}
+	return req, reading(func(resp *kmsg.DescribeShareGroupOffsetsResponse) {
+		for _, t := range resp.Groups[0].Topics {
+			if p := t.Partitions[0]; p.ErrorCode == 0 {
+				l.shows("share start offset", seeking, p.StartOffset)
+			}
+		}
+	})
+}
+
 func commit(l *lane) (kmsg.Request, func(kmsg.Response)) {
 	offset := l.next()
 	return commitBusy(l.plain, offset), reading(func(resp *kmsg.OffsetCommitResponse) {
@@ -279,6 +310,44 @@ func shareDescribe(l *lane) (kmsg.Request, func(kmsg.Response)) {
 	})
 }
 
+// streamsHeartbeat raises the epoch of a member that all lanes share, by joining again from another process.
+func streamsHeartbeat(l *lane) (kmsg.Request, func(kmsg.Response)) {
+	none := []kmsg.TaskIDs{}
+	req := &kmsg.StreamsGroupHeartbeatRequest{
+		Group: "streams", MemberID: "member", RebalanceTimeoutMillis: timeoutMs, ProcessID: new(fmt.Sprint(l.plain, l.next())),
+		ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{idle}}},
+		},
+	}
+	return req, reading(func(resp *kmsg.StreamsGroupHeartbeatResponse) {
+		if resp.ErrorCode == 0 {
+			l.shows("streams member epoch", req.Group, int64(resp.MemberEpoch))
+		}
+	})
+}
+
+func streamsDescribe(l *lane) (kmsg.Request, func(kmsg.Response)) {
+	req := &kmsg.StreamsGroupDescribeRequest{Groups: []string{"streams"}}
+	return req, reading(func(resp *kmsg.StreamsGroupDescribeResponse) {
+		for _, m := range resp.Groups[0].Members {
+			l.shows("streams member epoch", req.Groups[0], int64(m.MemberEpoch))
+		}
+	})
+}
+
+// abort ends an empty transaction of the lane's own producer, which raises its epoch.
+func abort(l *lane) (kmsg.Request, func(kmsg.Response)) {
+	req := &kmsg.EndTxnRequest{Version: 5, TransactionalID: l.txn, ProducerID: l.producer, ProducerEpoch: l.epoch}
+	l.epoch++
+	return req, reading(func(resp *kmsg.EndTxnResponse) {
+		if resp.ErrorCode != 0 {
+			l.T.Errorf("%v: the abort of epoch %d has the error %d", l.pipeline, req.ProducerEpoch, resp.ErrorCode)
+		}
+		l.shows("producer epoch", l.txn, int64(resp.ProducerEpoch))
+	})
+}
+
 // contested is a transactional id whose epoch all lanes raise.
 const contested = "contested"
 
@@ -291,7 +360,7 @@ func initProducer(l *lane) (kmsg.Request, func(kmsg.Response)) {
 }
 
 func describeTransactions(l *lane) (kmsg.Request, func(kmsg.Response)) {
-	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{contested, busy}}
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{contested, busy, l.txn}}
 	return req, reading(func(resp *kmsg.DescribeTransactionsResponse) {
 		for _, s := range resp.TransactionStates {
 			if s.ErrorCode == 0 {
