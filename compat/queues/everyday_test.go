@@ -46,6 +46,27 @@ func TestQueueAlter(t *testing.T) {
 	})
 }
 
+// DescribeConfigs returns the stored limit, but the broker's bound decides which delivery is the last.
+func TestWorkerCountsDeadLettersUnderALoweredBound(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o := newOperator(t, 1)
+		o.Sluice("queue create jobs -p 1 --max-deliveries 10 --backoff 0")
+		o.Stop()
+		o.Brokers[0].Override("group.share.max.delivery.count.limit=5")
+		o.Start()
+		o.Healthy()
+
+		service := process.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}))
+		service.Start()
+		o.Sluice("produce jobs", "a")
+		o.fails("queue work jobs --until-empty --post "+service.URL, 1, "became a dead letter")
+		o.Expect(0, `share.delivery.count.limit +5\n`, "queue describe jobs")
+		o.Expect(0, `share.delivery.count.limit\W+10\b`, "config get group jobs")
+	})
+}
+
 func TestDeadLettersSayWhyAndAreCounted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := newOperator(t, 3)

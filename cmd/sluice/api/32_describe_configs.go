@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -46,9 +47,26 @@ func (b *Broker) describeConfigs(r *Request) {
 				room -= describedBytes(&rr.Configs[len(rr.Configs)-1])
 			}
 		}
+		if ask.ResourceType == kmsg.ConfigResourceTypeGroupConfig && ext.Clamped.Has(&ask.UnknownTags) {
+			b.markClamped(rr.Configs)
+		}
 		resp.Resources = append(resp.Resources, rr)
 	}
 	r.Respond(resp)
+}
+
+// markClamped adds the value in force to each of a group's settings that the broker's bounds clamp.
+func (b *Broker) markClamped(settings []kmsg.DescribeConfigsResponseResourceConfig) {
+	for i := range settings {
+		c := &settings[i]
+		if c.Source != kmsg.ConfigSourceGroupConfig || c.Value == nil {
+			continue
+		}
+
+		if value, _ := b.Config.Layers().GroupText(c.Name, map[string]string{c.Name: *c.Value}); value != *c.Value {
+			ext.Clamped.Put(&c.UnknownTags, ext.Text(value))
+		}
+	}
 }
 
 var errTooManyResources = kafkaproto.Faultf(kerr.PolicyViolation,

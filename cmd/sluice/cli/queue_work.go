@@ -170,7 +170,7 @@ func (o *workFlags) failedJobs(done worker.Summary) error {
 
 // readLimits leaves the limit at 0 for a user who may not read the group's settings.
 func (o *workFlags) readLimits(ctx context.Context, c *client) error {
-	all, err := c.groups().Settings(ctx, o.Group)
+	all, err := c.groups().SettingsInForce(ctx, o.Group)
 	for _, s := range all.Configs {
 		switch s.Key {
 		case "share.delivery.count.limit":

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -39,6 +40,7 @@ func planGroupSettings(groupType string, described []kmsg.DescribeConfigsRespons
 		delete(next, name)
 	}
 	for _, c := range described {
+		c.Value = ext.ValueInForce(&c)
 		key, known := config.GroupKey(c.Name)
 		explicit := c.Source == kmsg.ConfigSourceGroupConfig
 		if c.Value == nil || known && key.Inert || !known && !explicit {
@@ -112,7 +114,7 @@ func (c *groupCopy) describeSettings(ctx context.Context, ids []string) error {
 		g := c.groups[id]
 		inherits := g.kind == shareType || g.kind == "streams" || g.acked && !g.listed
 		if c.hasSettings && (g.configured || inherits || !c.listsSettings && g.kind != "classic" || len(img.GroupConfig(id)) > 0) {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: id})
+			req.Resources = append(req.Resources, ext.DescribeGroupInForce(id))
 		}
 	}
 	if len(req.Resources) == 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -50,6 +51,17 @@ func TestTopicSettingsFollow(t *testing.T) {
 		if got := fmt.Sprint(overrides, unsupported); got != want {
 			t.Errorf("%s: got %s, want %s", source, got, want)
 		}
+	}
+}
+
+// The stored value is outside the bounds of both clusters, so copying it would fail and leave the default.
+func TestClampedGroupSettingIsCopiedAsItApplies(t *testing.T) {
+	source := described(kmsg.ConfigSourceGroupConfig, "share.delivery.count.limit=20")
+	ext.Clamped.Put(&source[0].UnknownTags, "10")
+
+	ops, differences := planGroupSettings(shareType, source, localGroup{layers: config.NewLayers(nil, nil, nil), level: feature.Level6})
+	if len(ops) != 1 || *ops[0].Value != "10" || len(differences) > 0 {
+		t.Errorf("got the changes %v and the differences %q", ops, differences)
 	}
 }
 

@@ -11,11 +11,19 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
-// Settings returns the settings in force for a group id. The group need not exist.
+// Settings returns the stored and inherited settings of a group id. The group need not exist.
 func (a Admin) Settings(ctx context.Context, group string) (kadm.ResourceConfig, error) {
-	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group},
-	}}
+	return a.describeSettings(ctx, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group})
+}
+
+// SettingsInForce is Settings with each value clamped to the broker's bounds.
+func (a Admin) SettingsInForce(ctx context.Context, group string) (kadm.ResourceConfig, error) {
+	return a.describeSettings(ctx, ext.DescribeGroupInForce(group))
+}
+
+func (a Admin) describeSettings(ctx context.Context, resource kmsg.DescribeConfigsRequestResource) (kadm.ResourceConfig, error) {
+	group := resource.ResourceName
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{resource}}
 	return retry.Value(ctx, func() (kadm.ResourceConfig, error) {
 		settings := kadm.ResourceConfig{Name: group}
 		resp, err := req.RequestWith(ctx, a.cl)
@@ -26,7 +34,7 @@ func (a Admin) Settings(ctx context.Context, group string) (kadm.ResourceConfig,
 			err = cmp.Or(err, errorOf(group, r.ErrorCode, r.ErrorMessage))
 			for _, c := range r.Configs {
 				settings.Configs = append(settings.Configs,
-					kadm.Config{Key: c.Name, Value: c.Value, Sensitive: c.IsSensitive, Source: c.Source})
+					kadm.Config{Key: c.Name, Value: ext.ValueInForce(&c), Sensitive: c.IsSensitive, Source: c.Source})
 			}
 		}
 		return settings, err

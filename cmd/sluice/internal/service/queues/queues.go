@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
@@ -94,13 +97,13 @@ func Describe(ctx context.Context, c *service.Client, name string, now time.Time
 	if d.Type != string(groupadmin.Share) {
 		return d, errNotShare(name, d.Type)
 	}
-	all, err := settings.Describe(ctx, c, settings.Group(name))
+	all, err := service.Get(ctx, c, func(c *service.Client) (kadm.ResourceConfig, error) { return c.Groups().SettingsInForce(ctx, name) })
 	if err != nil && service.KindOf(err) != service.Denied {
 		return d, err
 	}
-	for _, s := range all {
-		if s.Value != nil && *s.Value != "" && (slices.Contains(managedKeys, s.Name) || s.Source == "group") {
-			d.Settings[s.Name] = *s.Value
+	for _, s := range all.Configs {
+		if s.MaybeValue() != "" && (slices.Contains(managedKeys, s.Key) || s.Source == kmsg.ConfigSourceGroupConfig) {
+			d.Settings[s.Key] = *s.Value
 		}
 	}
 	kept, _ := settings.Values(ctx, c, []settings.Resource{settings.Topic(name)}, keepKey) // Not every share group has a topic of its name.
