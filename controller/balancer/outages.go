@@ -13,7 +13,7 @@ import (
 type outages struct {
 	fenced   map[kafkaproto.NodeID]time.Time // since when
 	empty    map[kafkaproto.NodeID]time.Time // when it last had no replicas
-	returned map[kafkaproto.NodeID]bool      // after it was lost
+	returned map[kafkaproto.NodeID]bool      // after it was lost, and no node has been removed since
 }
 
 // see takes in a change of the nodes.
@@ -23,6 +23,12 @@ func (o *outages) see(now time.Time, img *meta.Image, lostAfter time.Duration) {
 		empty:    make(map[kafkaproto.NodeID]time.Time),
 		returned: make(map[kafkaproto.NodeID]bool),
 	}
+	for id := range o.returned {
+		if img.Node(id) == nil { // The brokers that stay may be too few for all that their rack held.
+			clear(o.returned)
+		}
+	}
+
 	for _, n := range img.Nodes() {
 		since, wasFenced := o.fenced[n.ID]
 		if !wasFenced {

@@ -126,6 +126,12 @@ func TestOnlyALostBrokerCountsAsReturned(t *testing.T) {
 	if !brokers[0].Returned || brokers[1].Returned {
 		t.Errorf("%+v", brokers)
 	}
+
+	w.do(meta.UnregisterBroker{ID: 3})
+	w.brokers[1].core.outages.see(w.now, w.image, time.Minute)
+	if w.brokers[1].core.outages.describe(w.now, brokers); brokers[0].Returned {
+		t.Error("broker 2 may fill its disk with the share of a removed broker")
+	}
 }
 
 // Below feature level 12, a client's list of replicas is recorded like the controller's own.

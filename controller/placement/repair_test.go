@@ -243,6 +243,25 @@ func TestRepairEndsWhenItsRackReturns(t *testing.T) {
 	}
 }
 
+// Broker 3 is 75 % full, and either partition would span three racks with it.
+func TestReturnedBrokerKeepsTheFloorWhileItsRackIsIncomplete(t *testing.T) {
+	for incomplete, want := range map[bool]int{true: 0, false: 2} {
+		c := Cluster{Brokers: brokersIn("a", "b", "c", "a", "c"), Partitions: parts(80, ids{1, 2, 4}, ids{2, 1, 4})}
+		c.Partitions = append(c.Partitions, Partition{Topic: "u", Replicas: ids{3}, Leader: 3, Bytes: 750})
+		c.Brokers[2].Disk, c.Brokers[2].Returned = Disk{Total: 1000, Free: 250}, true
+		c.Brokers[4].Disk = Disk{Total: 1000, Free: 1}
+		if incomplete {
+			lose(&c.Brokers[4])
+		}
+
+		plan := Next(c, DefaultLimits())
+		plan.Moves = slices.DeleteFunc(plan.Moves, func(m Move) bool { return m.Cause != CauseRack })
+		if len(plan.Moves) != want {
+			t.Errorf("incomplete %v:\n%s", incomplete, tell(plan))
+		}
+	}
+}
+
 func TestRackCheckWithEqualBrokers(t *testing.T) {
 	if id, ok := NewRackCheck(brokersIn("a", "b", "b")).Adds([]string{"b"}, ids{1}); id != 2 || !ok {
 		t.Errorf("got %d, %v", id, ok)

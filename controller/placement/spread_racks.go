@@ -49,8 +49,10 @@ func (w *work) toOtherRack(p *part) (best queued) {
 }
 
 // fitForRacks lets a broker that has returned, or that replaces a lost one, become as full as its rack was before.
+// While a part of that rack takes no replicas, a returned broker would get that part's share too, so it keeps the floor.
 func (w *work) fitForRacks(p *part, from, to *node) fit {
-	if to.Returned || to.Spare {
+	absent := func(n *node) bool { return !n.takes && n.rackOf == to.rackOf }
+	if to.Spare || (to.Returned && !slices.ContainsFunc(w.nodes, absent)) {
 		return w.fit(to, p, lowestFloor*w.limits.MinFree)
 	}
 	return fitsIf(to.holds(p, w.disks.floor(fillingBelow)) && w.leavesRoom(from, to, p.Bytes))
