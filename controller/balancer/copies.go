@@ -22,6 +22,7 @@ type copies map[kafkaproto.PartitionID]*runningCopy
 type runningCopy struct {
 	target    []kafkaproto.NodeID
 	automatic bool
+	inherited bool // it took a replica off a fenced broker when this controller became active
 	since     time.Time
 	queued    int64 // the most bytes that its sender has had under way since
 }
@@ -30,8 +31,9 @@ type runningCopy struct {
 // senders' throttle, or negative.
 func (old copies) describe(now time.Time, c *placement.Cluster, rate int64) copies {
 	fenced := make(map[kafkaproto.NodeID]bool)
+	returned := make(map[kafkaproto.NodeID]bool)
 	for _, b := range c.Brokers {
-		fenced[b.ID] = b.Fenced
+		fenced[b.ID], returned[b.ID] = b.Fenced, b.Returned
 	}
 
 	queued := make(map[kafkaproto.NodeID]int64)
@@ -49,15 +51,16 @@ func (old copies) describe(now time.Time, c *placement.Cluster, rate int64) copi
 		}
 
 		r := old[p.ID]
+		down := slices.ContainsFunc(p.Removing, func(id kafkaproto.NodeID) bool { return fenced[id] })
 		if r == nil || !slices.Equal(r.target, p.Replicas) {
-			// A new controller takes over the repairs of the previous one.
-			repair := slices.ContainsFunc(p.Removing, func(id kafkaproto.NodeID) bool { return fenced[id] })
-			r = &runningCopy{target: p.Replicas, automatic: old == nil && repair, since: now}
+			r = &runningCopy{target: p.Replicas, inherited: old == nil && down, since: now}
 		}
 		r.queued = max(r.queued, queued[p.Leader])
 
+		// A new controller takes over the repairs of the previous one. A move off a broker that only restarted is none.
+		repair := down || slices.ContainsFunc(p.Removing, func(id kafkaproto.NodeID) bool { return returned[id] })
 		running[p.ID] = r
-		p.Automatic = r.automatic
+		p.Automatic = r.automatic || (r.inherited && repair)
 		p.Overdue = r.overdue(now, p.In, rate)
 	}
 	return running

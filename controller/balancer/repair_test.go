@@ -89,6 +89,27 @@ func TestStuckMovesBlockNoOther(t *testing.T) {
 	}
 }
 
+// The previous controller, broker 1, is down when the next one first sees a move off it.
+func TestMoveOffARestartedBrokerIsNotTakenForARepair(t *testing.T) {
+	for _, wasLost := range []bool{false, true} {
+		c := placement.Cluster{
+			Brokers: []placement.Broker{{ID: 1, Fenced: true}, {ID: 2}},
+			Partitions: []placement.Partition{
+				{Replicas: []kafkaproto.NodeID{2}, Moving: true, Adding: []kafkaproto.NodeID{2}, Removing: []kafkaproto.NodeID{1}},
+			},
+		}
+		running := copies(nil).describe(time.Time{}, &c, -1)
+		if !c.Partitions[0].Automatic {
+			t.Error("a repair is not taken over")
+		}
+
+		c.Brokers[0] = placement.Broker{ID: 1, Returned: wasLost}
+		if running.describe(time.Time{}, &c, -1); c.Partitions[0].Automatic != wasLost {
+			t.Errorf("lost %v: automatic %v", wasLost, c.Partitions[0].Automatic)
+		}
+	}
+}
+
 func TestOverdue(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	r := runningCopy{since: start, queued: 1000}
