@@ -84,6 +84,9 @@ func (m *mixer) reorder(n int) (changed bool) {
 func (m *mixer) exchange(n int) (changed bool) {
 	own, window := m.made[n], 2*len(m.slots)
 	now := m.cost(own[0], own[1])
+	if !m.hasBetter(own, now) {
+		return false
+	}
 
 	var partner []kafkaproto.NodeID
 	var gain, mine, theirs int
@@ -113,6 +116,20 @@ func (m *mixer) exchange(n int) (changed bool) {
 	own[1], own[mine] = own[mine], own[1]
 	m.counts.count(partner, 1)
 	return true
+}
+
+// hasBetter reports whether a broker that could join a partition would be a cheaper successor. Few partitions have one,
+// and the check spares the others the search.
+func (m *mixer) hasBetter(own []kafkaproto.NodeID, now int) bool {
+	for id, s := range m.slots {
+		if slices.Contains(own, id) || m.cost(own[0], id) >= now || !m.equal(own[1], id) {
+			continue
+		}
+		if m.inRack(own, s) == 0 || m.inRack(own[1:], s) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // reverse turns around three partitions of two replicas, each of which is followed by the leader of another. On three
