@@ -5,10 +5,12 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto/isolate"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // withOwnMounts runs a test again in a process that has a mount namespace of its own.
@@ -86,6 +88,42 @@ func TestStartWaitsForListedMounts(t *testing.T) {
 		for _, dir := range s.dirs {
 			s.must(unmount(dir), unmount(dir), unmount(dir))
 		}
+	})
+}
+
+// Without sluice.wal.dir, nothing ties a volume on wal/ to its data directory, so no record may depend on that volume.
+func TestVolumeInsideTheDataDirectory(t *testing.T) {
+	withOwnMounts(t, func(t *testing.T) {
+		s := newStage(t, "data", "data")
+		s.reset(false)
+		logDir := s.dirs[0] + "/wal"
+		mount := func() { s.must(syscall.Mount("tmpfs", logDir, "tmpfs", 0, "")) }
+
+		r := s.launch(noHook, s.serveArgs()...)
+		stored := append(s.stored, s.produce(r, "hidden", 20)...)
+		mount()
+		if code := r.wait(); code != exitFailed || !strings.Contains(r.errOut.String(), "another volume now hides wal/") {
+			t.Fatalf("exit %d after the mount\n%s", code, r.errOut.String())
+		}
+
+		var crashed atomic.Bool
+		r = s.launch(func(vfs.Op, string) error {
+			if crashed.Load() {
+				return errors.New("crashed")
+			}
+			return nil
+		}, s.serveArgs()...)
+		stored = append(stored, s.produce(r, "mounted", 20)...)
+		crashed.Store(true)
+		if r.stop() == 0 || len(stored) != 60 || !strings.Contains(r.errOut.String(), "write-ahead log is off") {
+			t.Fatalf("%d records before the crash\n%s", len(stored), r.errOut.String())
+		}
+		if files, err := os.ReadDir(logDir); err != nil || len(files) > 0 {
+			t.Errorf("the volume has %v: %v", files, err)
+		}
+
+		s.must(unmount(logDir))
+		s.holds("the data directory without the volume", stored)
 	})
 }
 

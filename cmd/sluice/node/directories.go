@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -30,6 +33,8 @@ type directories struct {
 	pin      io.Closer // nil until open, and on a simulated file system
 	openedAt time.Time
 	failure  atomic.Pointer[error]
+	// foreignWAL is true if wal/ in the data directory was on another volume at the start.
+	foreignWAL bool
 }
 
 func newDirectories(o Options, walDir string, abort context.CancelFunc) *directories {
@@ -65,6 +70,7 @@ func (d *directories) open() error {
 	}
 	d.pin = pin
 	d.openedAt = d.o.Machine.clock().Now()
+	d.foreignWAL = d.isWALForeign()
 
 	d.tasks.Loop(func(context.Context) time.Duration {
 		if d.checkData() != nil || d.checkWAL() != nil {
@@ -89,7 +95,7 @@ func (d *directories) checkData() error {
 // handles a log whose files were deleted.
 func (d *directories) checkWAL() error {
 	if d.walDir == "" {
-		return nil
+		return d.checkOwnWAL()
 	}
 	displaced, ok := errors.AsType[*vfs.DisplacedError](d.o.machineFS.CheckPin(d.walDir))
 	if !ok || displaced.Deleted {
@@ -100,6 +106,42 @@ func (d *directories) checkWAL() error {
 	}
 	return d.fail(fmt.Errorf("sluice.wal.dir %w; the broker stops cleanly without writing to that path, after which "+
 		"the data directory has all records; %s", displaced, seeDisplaced))
+}
+
+// isWALForeign reports whether a mount or a link puts wal/ on another volume than the data directory that contains it.
+func (d *directories) isWALForeign() bool {
+	device := func(name string) *syscall.Stat_t {
+		info, err := d.o.machineFS.Stat(name)
+		if err != nil {
+			return nil
+		}
+		stat, _ := info.Sys().(*syscall.Stat_t)
+		return stat
+	}
+
+	data, log := device(d.o.Dir), device(path.Join(d.o.Dir, "wal"))
+	return d.walDir == "" && data != nil && log != nil && data.Dev != log.Dev
+}
+
+// avoidForeignWAL disables a log that is on another volume without sluice.wal.dir. Nothing ties the two volumes together,
+// so a start after a crash could not tell a late volume from an empty log. The store still replays what that log holds.
+func (d *directories) avoidForeignWAL(o *store.Options) {
+	if !d.foreignWAL || o.WALBytes < 0 {
+		return
+	}
+
+	o.WALBytes = -1
+	d.o.Logger.Warn("wal/ in the data directory is on another volume, whose absence a start could not notice, so the "+
+		"write-ahead log is off and small appends are slower; mount that volume elsewhere, and set sluice.wal.dir", "directory", d.o.Dir)
+}
+
+// checkOwnWAL lets the broker stop cleanly if a volume has come to hide the log in the data directory.
+func (d *directories) checkOwnWAL() error {
+	if d.foreignWAL || !d.isWALForeign() {
+		return nil
+	}
+	return d.fail(fmt.Errorf("another volume now hides wal/ in the data directory %s; the broker stops cleanly, after which "+
+		"the data directory has all records; mount that volume elsewhere, and set sluice.wal.dir", d.o.Dir))
 }
 
 // fail reports the first failure, and logs a later one.

@@ -253,6 +253,7 @@ func (n *Node) openAudit() (err error) {
 
 // tuneStore fits the store to this machine.
 func (n *Node) tuneStore(o *store.Options) {
+	n.dirs.avoidForeignWAL(o)
 	cfg := n.config.Broker()
 	o.BootID = cmp.Or(n.o.Machine.BootID, bootID())
 	o.MaxOpenFiles, o.MaxLogs = openFiles(cfg.MaxOpenFiles, vfs.FileLimit())
