@@ -67,6 +67,9 @@ var unwatched = map[string][]string{
 		"record.locks", "^Subscriptions and assignments", "^Queued requests",
 		"^Records in flight", "^Rolled segments", "^Pending requests",
 	},
+	"it paces the balancer, and rejects nothing": {
+		"^(copies|bytes|brokers) that (a broker|it) sends",
+	},
 	"the broker replaces or omits entries, and rejects nothing": {
 		"audit.log.max", "pending.members", "http.max.connections", "max.open.files", "wal.max.bytes", "index.size.max",
 		"cache.slots", "between.snapshots", "^Issued member ids", "^Topic deletions", "^Partitions with",
