@@ -5,6 +5,7 @@ import java.util.Map;
 import java.util.Set;
 import javassist.CtClass;
 import javassist.CtConstructor;
+import javassist.CtField;
 import javassist.CtMethod;
 import javassist.Modifier;
 import javassist.NotFoundException;
@@ -99,6 +100,17 @@ public final class Patches {
         editor.before(TEST_KIT + "KafkaClusterTestKit$Builder", "build", "harness.Replication.configure($0);");
         editor.after("org.apache.kafka.clients.admin.NewTopic", "convertToCreatableTopic",
             "harness.Replication.replicate($_);");
+
+        // Connect's tests wait until exactly as many brokers run as they have requested.
+        String connectCluster = "org.apache.kafka.connect.util.clusters.EmbeddedKafkaCluster";
+        if (editor.has(connectCluster)) {
+            CtClass cluster = editor.edit(connectCluster);
+            cluster.addField(CtField.make("private int requestedBrokers;", cluster));
+            for (CtConstructor constructor : cluster.getDeclaredConstructors()) {
+                constructor.insertAfter("requestedBrokers = $1;");
+            }
+            editor.after(connectCluster, "runningBrokers", "$_ = harness.Replication.hideAdded($_, requestedBrokers);");
+        }
     }
 
     /** Tests that need Kerberos or a type of principal only as a means use PLAIN and users. */

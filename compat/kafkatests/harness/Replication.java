@@ -1,6 +1,9 @@
 package harness;
 
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+import kafka.server.BrokerServer;
 import org.apache.kafka.common.message.CreateTopicsRequestData;
 import org.apache.kafka.common.test.KafkaClusterTestKit;
 
@@ -23,6 +26,11 @@ public final class Replication {
         if (Options.REPLICATED) {
             SETTINGS.forEach(cluster::setConfigProp);
         }
+    }
+
+    /** Node ids count from 0, so the added brokers have the highest. */
+    public static Set<BrokerServer> hideAdded(Set<BrokerServer> brokers, int requested) {
+        return brokers.stream().filter(broker -> broker.config().nodeId() < requested).collect(Collectors.toSet());
     }
 
     /** Notes a topic that has escaped these changes, so that its test does not count as a replicated one. */
