@@ -293,7 +293,7 @@ kafka-tests: export PATTERN := $(value RUN)
 kafka-tests: $(if $(SLUICE_BIN),,build) ## Apache Kafka's own integration tests (needs Linux, a JDK and Maven; RUN=Class#method, KAFKA_TESTS="-replicated" or "-kafka")
 	$(GO) run ./compat/kafkatests -bin $(or $(SLUICE_BIN),$(BIN)) $(KAFKA_TESTS) $${PATTERN:+"$$PATTERN"}
 
-kafka-tests-short: KAFKA_TESTS = -short $(SLUICE_ARTIFACTS:%=-out %/kafka-tests)
+kafka-tests-short: KAFKA_TESTS = -short -jobs 3 $(SLUICE_ARTIFACTS:%=-out %/kafka-tests)
 kafka-tests-short: kafka-tests ## the part of them that CI runs
 
 kafka-tests-install: ## only fetch their jars and compile their harness, under ~/.cache/sluice
