@@ -110,6 +110,21 @@ func (f *file) holdsRecords() bool {
 	return f != nil && (len(f.segments) > 0 || f.staleEnd > firstFrame)
 }
 
+// isHidden reports whether the file's name no longer leads to it, as after a mount over its directory.
+func (f *file) isHidden(fsys vfs.FS) bool {
+	open := vfs.OSFile(f.File)
+	if open == nil {
+		return false
+	}
+
+	named, err := fsys.Stat(f.Name())
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	own, err := open.Stat()
+	return err == nil && differ(own, named)
+}
+
 // Remove durably deletes the write-ahead log in dir. The segments that it covers must be synced.
 func Remove(fsys vfs.FS, dir string) error {
 	if _, err := fsys.Stat(dir); err != nil {

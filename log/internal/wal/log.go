@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -377,9 +378,17 @@ func (l *Log) Stop(checkpoint bool) error {
 	defer l.mu.Unlock()
 	m := &l.mu
 	var segments []Segment
+	var hidden []*file
 	for _, f := range []*file{m.retiring, m.active, m.standby} {
-		if f != nil {
-			segments = append(segments, f.sortedSegments()...)
+		if f == nil {
+			continue
+		}
+
+		segments = append(segments, f.sortedSegments()...)
+		if checkpoint && l.o.Pair == nil && f.isHidden(l.o.FS) {
+			hidden = append(hidden, f)
+			defer func() { _ = f.Close() }()
+		} else {
 			_ = f.Close() // syncs have reported every error that matters
 		}
 	}
@@ -392,5 +401,12 @@ func (l *Log) Stop(checkpoint bool) error {
 		return m.err
 	}
 	why := gate.Copy("the synced segments", l.syncAtOnce(segments))
-	return l.failLocked(l.o.Gate.Pass(l.o.Dir, why, func() error { return Remove(l.o.FS, l.o.Dir) }))
+	return l.failLocked(l.o.Gate.Pass(l.o.Dir, why, func() error {
+		for _, f := range hidden { // If it reappeared after a crash, its replay would undo later changes to the segments.
+			if err := errors.Join(f.Truncate(0), f.Sync()); err != nil {
+				return err
+			}
+		}
+		return Remove(l.o.FS, l.o.Dir)
+	}))
 }

@@ -107,6 +107,29 @@ func TestGrowsToItsLimitOnRealDisk(t *testing.T) {
 	}
 }
 
+// A rename takes the files from their names, as a mount over the directory does.
+func TestStopEmptiesHiddenFiles(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		fsys, dir := vfs.OS(), t.TempDir()
+		l := New(Options{FS: fsys, Dir: dir + "/wal", Clock: clock.NewManual(time.Unix(1, 0)), Logger: slog.New(slog.DiscardHandler)})
+		r := &rig{Log: l, t: t, segment: func() error { return nil }}
+		r.write("requests the files")
+		check(t, r.Maintain())
+		r.write("record")
+
+		check(t, errors.Join(fsys.Rename(dir+"/wal", dir+"/hidden"), fsys.MkdirAll(dir+"/wal", 0o755)))
+		if replaced {
+			check(t, vfs.WriteFileAtomic(fsys, path.Join(dir, "wal", fileNames[0]), nil))
+		}
+		before, _, err := live(fsys, dir+"/hidden")
+		check(t, errors.Join(err, r.Stop(true)))
+
+		if after, report, err := live(fsys, dir+"/hidden"); before != "record" || after != "" || len(report.Corrupt) > 0 || err != nil {
+			t.Errorf("replaced %v: live %q before the stop and %q after it; %+v, %v", replaced, before, after, report, err)
+		}
+	}
+}
+
 func TestWaitsForFreeSpace(t *testing.T) {
 	fsys := vfs.Inject(vfs.Memory())
 	fsys.SetBudget(10_000)
