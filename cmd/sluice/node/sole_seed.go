@@ -64,6 +64,8 @@ func (n *Node) isSelf(ctx context.Context, addr string) (bool, error) {
 		case hostIsOwn:
 			return true, nil
 		case hostIsShared: // A probe would make a single node of each broker that reaches itself.
+			n.o.Logger.Warn("the name in controller.quorum.bootstrap.servers has addresses of this machine and of others, so "+
+				"it is a seed; for a single node, remove that setting", "entry", addr)
 			return false, nil
 		}
 		self, err := loopsBack(ctx, n.o.Machine.Network, addr, n.config.Broker().Peer.Listener.Addr())
