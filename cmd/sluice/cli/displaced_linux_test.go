@@ -127,6 +127,27 @@ func TestVolumeInsideTheDataDirectory(t *testing.T) {
 	})
 }
 
+// A container's volumes are bind mounts, often from one device.
+func TestBindMountInsideTheDataDirectory(t *testing.T) {
+	withOwnMounts(t, func(t *testing.T) {
+		s := newStage(t, "data", "data")
+		s.reset(false)
+		volume, logDir := t.TempDir(), s.dirs[0]+"/wal"
+		s.must(os.MkdirAll(logDir, 0o755))
+		s.must(syscall.Mount(volume, logDir, "", syscall.MS_BIND, ""))
+
+		r := s.launch(noHook, s.serveArgs()...)
+		s.produce(r, "mounted", 20)
+		if files, err := os.ReadDir(volume); err != nil || len(files) > 0 {
+			t.Errorf("the volume has %v: %v", files, err)
+		}
+		if code := r.stop(); code != 0 || !strings.Contains(r.errOut.String(), "write-ahead log is off") {
+			t.Errorf("exit %d\n%s", code, r.errOut.String())
+		}
+		s.must(unmount(logDir))
+	})
+}
+
 func TestRootLeavesAnotherUsersDirectoryAlone(t *testing.T) {
 	if os.Geteuid() != 0 {
 		isolate.SkipUnlessRequired(t, "changing an owner needs root")

@@ -7,11 +7,13 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"path/filepath"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/store"
@@ -70,7 +72,7 @@ func (d *directories) open() error {
 	}
 	d.pin = pin
 	d.openedAt = d.o.Machine.clock().Now()
-	d.foreignWAL = d.isWALForeign()
+	d.foreignWAL = d.isWALForeign() || d.isWALMounted()
 
 	d.tasks.Loop(func(context.Context) time.Duration {
 		if d.checkData() != nil || d.checkWAL() != nil {
@@ -121,6 +123,16 @@ func (d *directories) isWALForeign() bool {
 
 	data, log := device(d.o.Dir), device(path.Join(d.o.Dir, "wal"))
 	return d.walDir == "" && data != nil && log != nil && data.Dev != log.Dev
+}
+
+// isWALMounted also finds a bind mount from the data directory's own device, such as a container's second volume.
+// It reads the mount table, so only the start calls it.
+func (d *directories) isWALMounted() bool {
+	name, err := filepath.Abs(filepath.Join(d.o.Dir, "wal"))
+	if err == nil {
+		name, err = filepath.EvalSymlinks(name)
+	}
+	return d.walDir == "" && err == nil && mounts.Read().Holding(name).Mountpoint == name
 }
 
 // avoidForeignWAL disables a log that is on another volume without sluice.wal.dir. Nothing ties the two volumes together,
