@@ -2,7 +2,7 @@
 // controller. It needs Linux, JDK 17, Maven, unshare and ip.
 //
 //	kafkatests -bin bin/sluice [PATTERN...]    the tests whose Class#method matches a pattern; by default, all
-//	kafkatests -bin bin/sluice -short          the tests of short.txt, which CI runs
+//	kafkatests -bin bin/sluice -short          the tests of short.txt
 //	kafkatests -bin bin/sluice -replicated     Streams and Connect on three brokers with three replicas
 //	kafkatests -kafka PATTERN...               the same tests on Kafka's own broker
 //	kafkatests -install                        only fetch and compile; no other step needs a network
