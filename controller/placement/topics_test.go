@@ -34,9 +34,7 @@ func TestTopicsStaySpread(t *testing.T) {
 				uneven++
 				harmed := event != "a drain" && event != "a loss" && !slices.Contains(wasUneven, topic)
 				if replication < 3 { // Chains are scarce, and the totals of leaders come before a topic (L7).
-					harmed = harmed && !slices.ContainsFunc(h.moves[earlier:], func(m Move) bool {
-						return m.Topic == topic && m.Cause == CauseUneven && m.Measure == Leaders && sameSet(m.From, m.To)
-					})
+					harmed = harmed && !h.unevenForTotals(topic, h.moves[earlier:])
 				}
 				if !holds(plan, WhyTopic) || harmed || (plain && h.spreadable(topic)) {
 					t.Fatalf("seed %d: after %s the leaders of %s are %v:\n%s", seed, event, topic, h.leaders(topic), tell(plan))
@@ -54,6 +52,24 @@ func TestTopicsStaySpread(t *testing.T) {
 	if uneven > checked/50 {
 		t.Fail()
 	}
+}
+
+// unevenForTotals reports whether a topic's whole excess comes from changes of leader that even out the totals and copy nothing.
+func (h *history) unevenForTotals(topic string, moves []Move) bool {
+	gained := make(map[kafkaproto.NodeID]int)
+	for _, m := range moves {
+		if m.Topic == topic && m.Cause == CauseUneven && m.Measure == Leaders && sameSet(m.From, m.To) {
+			gained[m.From[0]]--
+			gained[m.To[0]]++
+		}
+	}
+
+	for id, led := range leadersOf(h.Cluster, topic) {
+		if led-max(gained[id], 0) > h.most(topic) {
+			return false
+		}
+	}
+	return true
 }
 
 func (h *history) requireLeaders(topic string, lo, hi int) {
