@@ -23,8 +23,8 @@
 //	K5  Left alone it ends, and is quiet then (placement L2, L4).
 //	K6  Only a rate that was sustained for longer than the window counts as lasting, and it then counts for a day. So neither a
 //	    nightly job nor the time of day changes what a plan aims at. A new active controller begins without lasting rates.
-//	K7  Which reassignments are automatic or overdue, and which brokers are spare or have returned, is known only in memory.
-//	    A node that has forgotten it keeps the full floor of free space, and counts every copy against the limits.
+//	K7  Which reassignments are automatic or overdue, and which brokers have returned, is known only in memory.
+//	    A node that has forgotten it fills a returned broker no further than its peers, and counts every copy against the limits.
 //
 // Pure parts: core with planner, outages, copies, loads, rates, teller. Their driver, Balancer, runs on every broker, so that each
 // one that becomes the active controller knows since when others are away.

@@ -12,7 +12,6 @@ import (
 // too, so that a new controller does not begin to wait for a lost broker again.
 type outages struct {
 	fenced   map[kafkaproto.NodeID]time.Time // since when
-	empty    map[kafkaproto.NodeID]time.Time // when it last had no replicas
 	returned map[kafkaproto.NodeID]bool      // after it was lost, and no node has been removed since
 }
 
@@ -20,7 +19,6 @@ type outages struct {
 func (o *outages) see(now time.Time, img *meta.Image, lostAfter time.Duration) {
 	next := outages{
 		fenced:   make(map[kafkaproto.NodeID]time.Time),
-		empty:    make(map[kafkaproto.NodeID]time.Time),
 		returned: make(map[kafkaproto.NodeID]bool),
 	}
 	for id := range o.returned {
@@ -38,34 +36,17 @@ func (o *outages) see(now time.Time, img *meta.Image, lostAfter time.Duration) {
 			next.fenced[n.ID] = since
 		}
 		next.returned[n.ID] = o.returned[n.ID] || (wasFenced && !n.Fenced && now.Sub(since) >= lostAfter)
-
-		if replicas, _ := img.ReplicasOn(n.ID); replicas == 0 {
-			next.empty[n.ID] = now
-		} else if at, ok := o.empty[n.ID]; ok {
-			next.empty[n.ID] = at
-		}
 	}
 	*o = next
 }
 
 // describe adds the outages to the brokers.
 func (o *outages) describe(now time.Time, brokers []placement.Broker) {
-	var latest time.Time // at which a broker was fenced that still has replicas
-	down := false
-	for _, b := range brokers {
-		if since := o.fenced[b.ID]; b.Fenced && b.Replicas > 0 && (!down || since.After(latest)) {
-			latest, down = since, true
-		}
-	}
-
 	for i := range brokers {
 		b := &brokers[i]
 		if b.Fenced {
 			b.Away = now.Sub(o.fenced[b.ID])
 		}
-
-		emptyAt, wasEmpty := o.empty[b.ID]
-		b.Spare = down && wasEmpty && !emptyAt.Before(latest)
 		b.Returned = o.returned[b.ID]
 	}
 }

@@ -33,7 +33,7 @@ func (w *world) replicasOn(id kafkaproto.NodeID) int {
 	return replicas
 }
 
-// The disks are 85 % full, so only a broker that joins after the loss gets replicas, also under the next controller.
+// The disks are 85 % full, so only a broker that joins after the loss gets replicas, also after all controllers have restarted.
 func TestEqualBrokerReplacesALostOne(t *testing.T) {
 	const size = 20 * gib
 	w := newWorld(t, 4)
@@ -49,7 +49,10 @@ func TestEqualBrokerReplacesALostOne(t *testing.T) {
 	w.join()
 	w.runOnDisks(10, size)
 	w.active = 2
-	w.runOnDisks(200, size)
+	for _, b := range w.brokers {
+		b.core = core{}
+	}
+	w.runOnDisks(900, size)
 	if left := w.brokers[w.active].core.unplaced; len(left) > 0 || w.replicasOn(4) > 0 || w.replicasOn(5) != 51 {
 		t.Errorf("%d partitions lack space:\n%s", len(left), strings.Join(w.told, "\n"))
 	}

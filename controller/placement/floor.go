@@ -8,7 +8,7 @@ import (
 
 // These are parts of Limits.MinFree (L11).
 const (
-	// lowestFloor applies to a drain, a coordinator's topic, and a broker that takes the place of a lost one.
+	// lowestFloor applies to a coordinator's topic, and is the limit for a drain and for the replacement of a lost broker.
 	lowestFloor = 0.25
 	// stopBelow is the part of its floor at which a copy is stopped. The distance keeps it from starting again.
 	stopBelow = 0.5
@@ -56,10 +56,18 @@ func (w *work) fit(n *node, p *part, floor float64) fit {
 	return fitsNot
 }
 
-// floor is the free share that a broker must keep when it gets p's replica from a leaving broker.
-func (w *work) floor(p *part, leaving kafkaproto.NodeID, spare bool) float64 {
-	if from := w.byID[leaving]; spare || p.coordinates() || (from != nil && from.Draining) {
-		return lowestFloor * w.limits.MinFree
+// boundedFloor returns the share between the lowest floor and Limits.MinFree that is nearest to the given one.
+func (w *work) boundedFloor(share float64) float64 {
+	return min(max(share, lowestFloor*w.limits.MinFree), w.limits.MinFree)
+}
+
+// floor is the free share that a broker must keep when it gets p's replica from a leaving broker, unless a drain may go further.
+func (w *work) floor(p *part, replicas []kafkaproto.NodeID, from kafkaproto.NodeID, to *node) float64 {
+	switch {
+	case p.coordinates():
+		return w.boundedFloor(0)
+	case w.leaving(from) == CauseLost:
+		return w.repairFloor(replicas, from, to)
 	}
 	return w.limits.MinFree
 }
@@ -115,7 +123,10 @@ func (w *work) overfilled(p *part) *node {
 		n := w.byID[id]
 		floor := w.limits.MinFree
 		for _, leaving := range p.Removing {
-			floor = min(floor, w.floor(p, leaving, n.Spare || !p.Automatic))
+			floor = min(floor, w.floor(p, p.Replicas, leaving, n))
+		}
+		if !p.Automatic || slices.ContainsFunc(p.Removing, w.draining) {
+			floor = w.boundedFloor(0)
 		}
 		if !n.Fenced && !n.keeps(stopBelow*floor, n.reportedFree, 0) {
 			return n

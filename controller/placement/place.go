@@ -26,9 +26,8 @@ type Broker struct {
 	Disk Disk
 	// Saturated is how long the disk has been unable to keep up with its writes, or 0; for Next.
 	Saturated time.Duration
-	// Spare means that the broker had no replicas while the fenced ones were down already, so it takes their place.
-	// Returned means that it was lost and is back. Both are for Next.
-	Spare, Returned bool
+	// Returned means that the broker was lost and is back; for Next.
+	Returned bool
 }
 
 // tier orders brokers by how willingly they are given a replica: lower first. newPlacer adds 2 and 3 for filling disks.

@@ -13,6 +13,8 @@ const (
 	throttle  = 50 * mib // bytes per second of each sender
 	planEvery = 3 * time.Second
 	day       = 24 * time.Hour
+
+	failoverEvery = 2 * time.Hour
 )
 
 // production is a cluster of real sizes in which copies take time, while writes and retention continue. Its twin, which has
@@ -25,6 +27,11 @@ type production struct {
 	base, phase []float64 // of each partition's size
 	growth      float64   // of all sizes within the first two days
 	done        map[int]float64
+
+	// failsOver makes a new controller take over every few hours.
+	failsOver bool
+	// warned means that a drain has fitted only below the floor, which the operator is told. The comparison pauses.
+	warned bool
 
 	// These are since the last call of run.
 	sent, received map[kafkaproto.NodeID]float64
@@ -75,7 +82,7 @@ func (m *production) broker(id kafkaproto.NodeID) *Broker { return &m.Brokers[id
 func (m *production) join(like kafkaproto.NodeID) {
 	old := m.broker(like)
 	m.Brokers = append(m.Brokers, Broker{
-		ID: kafkaproto.NodeID(len(m.Brokers) + 1), Rack: old.Rack, Disk: Disk{Total: old.Disk.Total}, Spare: old.Fenced,
+		ID: kafkaproto.NodeID(len(m.Brokers) + 1), Rack: old.Rack, Disk: Disk{Total: old.Disk.Total},
 	})
 }
 
@@ -89,6 +96,26 @@ func (m *production) bringBack() {
 	for i := range m.Brokers {
 		b := &m.Brokers[i]
 		b.Returned, b.Fenced, b.Away = b.Fenced, false, 0
+	}
+}
+
+// failOver forgets what only a controller's memory has. The next one takes over the moves off fenced brokers.
+func (m *production) failOver() {
+	for i := range m.Brokers {
+		m.Brokers[i].Returned = false
+	}
+	for at := range m.done {
+		p := &m.Partitions[at]
+		p.Automatic = slices.ContainsFunc(p.Removing, func(id kafkaproto.NodeID) bool { return m.broker(id).Fenced })
+	}
+}
+
+// noteWarning pauses the comparison with the twin when a drain that fits will go below the floor. Only a plan
+// without copies under way is certain of that.
+func (m *production) noteWarning(plan Plan) {
+	drains := slices.ContainsFunc(plan.Moves, func(move Move) bool { return move.Cause == CauseDrain && move.Copy > 0 })
+	if drains && len(plan.Unplaced) == 0 && len(plan.Crowded) > 0 && len(m.done) == 0 {
+		m.warned = true
 	}
 }
 
@@ -123,7 +150,7 @@ func (m *production) measure() {
 	}
 
 	for i := range m.Partitions {
-		if p := &m.Partitions[i]; m.accepts(m.twin[i], twinUsed) && !m.accepts(holders(p), used) {
+		if p := &m.Partitions[i]; !m.warned && m.accepts(m.twin[i], twinUsed) && !m.accepts(holders(p), used) {
 			m.t.Fatalf("after %s, %s-%d on %v rejects writes only with the balancer: %+v", m.now, p.Topic, p.ID.Partition, holders(p), m.Brokers)
 		}
 	}
@@ -167,6 +194,10 @@ func (m *production) advance() {
 		step = min(step, time.Duration(seconds*float64(time.Second)).Truncate(planEvery)+planEvery)
 	}
 
+	if m.failsOver && (m.now+step)/failoverEvery > m.now/failoverEvery {
+		m.failOver()
+	}
+
 	m.now += step
 	for at := range m.done {
 		p := &m.Partitions[at]
@@ -179,6 +210,10 @@ func (m *production) advance() {
 func (m *production) finish(at int) {
 	p := &m.Partitions[at]
 	if b := m.broker(p.Removing[0]); b.Fenced || b.Draining {
+		if to := m.broker(p.Adding[0]); to.Disk.Free <= 0 {
+			m.t.Fatalf("after %s, a copy has filled broker %d", m.now, to.ID)
+		}
+
 		m.evacuatedAt = m.now
 		m.largest = max(m.largest, float64(p.Bytes))
 		m.sent[p.Leader] += float64(p.Bytes)
@@ -217,6 +252,7 @@ func (m *production) run() (last Plan, took time.Duration) {
 	for m.now-began < 60*day {
 		m.measure()
 		last = Next(m.Cluster, m.limits)
+		m.noteWarning(last)
 		for _, move := range last.Moves {
 			m.start(move)
 		}

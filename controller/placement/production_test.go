@@ -25,6 +25,16 @@ func (d *durations) evacuate(t *testing.T, m *production) Plan {
 	d.took += took
 	d.asAssigned += asAssigned
 	d.ideal += ideal
+
+	// On Kafka the operator would have made the same reassignments, so the comparison continues from their result. A drain
+	// that has not ended has no such excuse.
+	if m.warned && len(last.Unplaced) == 0 {
+		for i, p := range m.Partitions {
+			m.twin[i] = p.Replicas
+		}
+	}
+
+	m.warned = false
 	m.wait()
 	return last
 }
@@ -83,8 +93,17 @@ var productionHistories = []struct {
 		checkRacks(t, m.Cluster)
 	}},
 	{"a broker is drained", []int{0, 3}, func(t *testing.T, m *production, d *durations) {
+		m.growth = 0.1
 		m.broker(1).Draining = true
 		if last := d.evacuate(t, m); !holds(last, WhyNoSpace) && !holds(last, WhyNoBroker) {
+			checkEmpty(t, m.Cluster, 1)
+		}
+	}},
+	{"a drain that fits ends", []int{0, 3}, func(t *testing.T, m *production, d *durations) {
+		m.broker(1).Draining = true
+		m.measure()
+		first := Next(m.Cluster, m.limits)
+		if d.evacuate(t, m); !holds(first, WhyNoSpace) && !holds(first, WhyNoBroker) {
 			checkEmpty(t, m.Cluster, 1)
 		}
 	}},
@@ -117,7 +136,9 @@ func TestBalancerIsNoWorseThanNone(t *testing.T) {
 			var d durations
 			for seed := range tier.Of(t, 4, 0).Seeds() {
 				roll := dice{rand.New(rand.NewPCG(seed, uint64(n)))}
-				history.run(t, drawProduction(t, roll, history.racks[int(seed)%len(history.racks)]), &d)
+				m := drawProduction(t, roll, history.racks[int(seed)%len(history.racks)])
+				m.failsOver = seed%4 >= 2
+				history.run(t, m, &d)
 			}
 			if d.took < time.Hour { // The time between plans dominates.
 				return

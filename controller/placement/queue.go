@@ -44,6 +44,14 @@ func (w *work) takeQueue() []queued {
 	return all
 }
 
+// dropQueue forgets the queued moves.
+func (w *work) dropQueue() {
+	for _, q := range w.takeQueue() {
+		w.reserve(q.p, missing(q.to, q.from), -1)
+		q.p.touched = false
+	}
+}
+
 // startQueue starts the queued moves that the limits admit, and returns the others. The senders with the most to send and
 // the largest partitions come first, because they decide when the last copy ends.
 func (w *work) startQueue() (waiting []queued) {

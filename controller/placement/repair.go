@@ -53,35 +53,48 @@ func (w *work) evacuations() (all []evacuation) {
 
 // evacuate moves the replicas of lost and draining brokers, as far as the disks have room (L11).
 func (w *work) evacuate() {
-	held := make(map[Why]int)
-	var stuck []*part
-	all, priority := w.evacuations(), 0
+	left := w.queueWithinRoom(w.evacuations())
+	w.plan.Unplaced = left.unplaced
+	w.noteCrowded()
+	w.shareSending(w.startQueue())
+	w.evacuateLeaders(left.stuck)
+	w.holdEvacuations(left.held)
+}
+
+// leftovers describes the replicas that stay on leaving brokers.
+type leftovers struct {
+	held            map[Why]int
+	stuck           []*part // of which no replica moves
+	unplaced        []Unplaced
+	drainLacksSpace bool
+}
+
+// queueEvacuations chooses the destinations. They replace those of an earlier call.
+func (w *work) queueEvacuations(all []evacuation, room drainRoom) leftovers {
+	w.dropQueue()
+	left, priority := leftovers{held: make(map[Why]int)}, 0
 	for at, e := range all {
 		if at > 0 && e.compare(all[at-1]) != 0 {
 			priority++
 		}
 		if e.p.Leader < 0 {
-			held[WhyLeaderless]++
+			left.held[WhyLeaderless]++
 			continue
 		}
 
-		q := w.without(e.p)
+		q := w.without(e.p, room)
 		q.priority = priority
 		if w.urgency(q.to) != 0 {
-			held[w.explainStuck(e.p, q.to)]++
+			w.explainStuck(&left, e.p, q.to)
 		}
 		if slices.Equal(q.to, e.p.Replicas) {
-			stuck = append(stuck, e.p)
+			left.stuck = append(left.stuck, e.p)
 			continue
 		}
 		q.to = w.ledByStaying(e.p, q.to)
 		w.enqueue(q)
 	}
-
-	w.noteCrowded()
-	w.shareSending(w.startQueue())
-	w.evacuateLeaders(stuck)
-	w.holdEvacuations(held)
+	return left
 }
 
 // shareSending hands the waiting partitions of a draining leader to followers that have less to send. A leader sends its
@@ -149,20 +162,27 @@ func (w *work) holdEvacuations(partitions map[Why]int) {
 	}
 }
 
-// explainStuck says why some of p's new replicas are still on leaving brokers, and notes a lack of space in the plan.
-func (w *work) explainStuck(p *part, to []kafkaproto.NodeID) Why {
+// explainStuck notes why some of p's new replicas are still on leaving brokers.
+func (w *work) explainStuck(left *leftovers, p *part, to []kafkaproto.NodeID) {
 	if !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.takes && !slices.Contains(to, n.ID) }) {
-		return WhyNoBroker
+		left.held[WhyNoBroker]++
+		return
 	}
 
 	u := Unplaced{Topic: p.Topic, Partition: p.ID.Partition, Cause: w.urgency(to)}
 	for _, id := range to {
+		floor := w.limits.MinFree
+		if p.coordinates() || w.draining(id) {
+			floor = w.boundedFloor(0)
+		}
 		if w.leaving(id) != 0 {
-			u.Space += int64(float64(p.Bytes)/(1-w.floor(p, id, false))) + 1
+			u.Space += int64(float64(p.Bytes)/(1-floor)) + 1
 		}
 	}
-	w.plan.Unplaced = append(w.plan.Unplaced, u)
-	return WhyNoSpace
+
+	left.held[WhyNoSpace]++
+	left.unplaced = append(left.unplaced, u)
+	left.drainLacksSpace = left.drainLacksSpace || slices.ContainsFunc(to, w.draining)
 }
 
 // noteCrowded lists the destinations of the queue that end below the floor.
@@ -182,7 +202,7 @@ func (w *work) noteCrowded() {
 }
 
 // without replaces p's leaving brokers, as far as others have room. The move names the most urgent of them.
-func (w *work) without(p *part) queued {
+func (w *work) without(p *part, room drainRoom) queued {
 	q := queued{p: p, to: slices.Clone(p.Replicas)}
 	for at, id := range p.Replicas {
 		cause := w.leaving(id)
@@ -190,7 +210,7 @@ func (w *work) without(p *part) queued {
 			continue
 		}
 
-		best := w.bestCandidate(p, q.to, at, func(n *node) fit { return w.fit(n, p, w.floor(p, id, n.Spare)) })
+		best := w.bestCandidate(p, q.to, at, func(n *node) fit { return w.fitForEvacuation(p, q.to, id, n, room) })
 		if best.n == nil {
 			continue
 		}

@@ -140,8 +140,7 @@ func TestRepairLeavesRoomForProducers(t *testing.T) {
 		"a repair":        {func(*Cluster, *Limits) {}, first(4), 6},
 		"a lower floor":   {func(_ *Cluster, l *Limits) { l.MinFree = 0.1 }, first(6), 4},
 		"no floor":        {func(_ *Cluster, l *Limits) { l.MinFree = 0 }, first(7), 3},
-		"a drain":         {func(c *Cluster, _ *Limits) { c.Brokers[0].Draining = true }, first(7), 3},
-		"a spare broker":  {func(c *Cluster, _ *Limits) { c.Brokers[2].Spare = true }, first(7), 3},
+		"a drain":         {func(c *Cluster, _ *Limits) { c.Brokers[0].Draining = true }, first(4), 6},
 		"a large disk":    {func(c *Cluster, _ *Limits) { scale(c, 16<<30) }, first(4), 6},
 		"other files":     {func(c *Cluster, _ *Limits) { c.Brokers[2].Disk.Total = 100_000 }, first(4), 6},
 		"a rebuild":       {func(c *Cluster, _ *Limits) { c.Partitions[10].Rebuilding, c.Brokers[2].Disk.Free = ids{3}, 1000 }, first(4), 0},
@@ -193,12 +192,76 @@ func TestNamedSpaceLetsTheRepairFinish(t *testing.T) {
 	}
 }
 
+// Broker 3 has room for four of broker 1's partitions above the floor, and for seven above a drain's.
 func TestDrainLeavesRoom(t *testing.T) {
-	c := filling()
-	c.Partitions[0].Bytes = 90
-	c.Brokers[0] = Broker{ID: 1, Draining: true}
-	if got := fmt.Sprint(Next(c, DefaultLimits()).Crowded); got != "[{3 60 0.06}]" {
-		t.Error(got)
+	for name, test := range map[string]struct {
+		partitions       int
+		change           func(c *Cluster)
+		copies, unplaced int
+	}{
+		"it fits":                 {7, func(*Cluster) {}, 7, 0},
+		"it does not fit":         {8, func(*Cluster) {}, 4, 4},
+		"it would fill the disk":  {7, func(c *Cluster) { c.Partitions[0].Bytes = 90 }, 3, 4},
+		"the broker is lost":      {7, func(c *Cluster) { lose(&c.Brokers[0]) }, 7, 0},
+		"a replica has no broker": {8, func(c *Cluster) { c.Partitions[7].Replicas, c.Partitions[7].Bytes = ids{2, 1, 3}, 0 }, 7, 0},
+		"a replica has no leader": {8, func(c *Cluster) { c.Partitions[7].Leader = -1 }, 7, 0},
+		"two drains fit only singly": {8, func(c *Cluster) {
+			c.Brokers = append(c.Brokers, Broker{ID: 4, Draining: true})
+			c.Partitions[7].Replicas = ids{2, 4}
+		}, 4, 4},
+		"the coordinators go further": {8, func(c *Cluster) {
+			for i := range 6 {
+				c.Partitions[i].Topic = "__consumer_offsets"
+			}
+		}, 6, 2},
+		"it has grown near its end": {1, func(c *Cluster) { c.Partitions[1].Bytes, c.Brokers[2].Disk.Free = 910, 90 }, 1, 0},
+		"it has grown too much":     {1, func(c *Cluster) { c.Partitions[1].Bytes, c.Brokers[2].Disk.Free = 925, 75 }, 0, 1},
+		"copies under way hide that it does not fit": {8, func(c *Cluster) {
+			for i := range 4 {
+				c.Partitions[i].Replicas = ids{2, 3}
+				begin(&c.Partitions[i], 1, 3)
+			}
+		}, 0, 0},
+	} {
+		c, l := filling(), DefaultLimits()
+		l.Tolerance = 100
+		c.Brokers[0] = Broker{ID: 1, Draining: true}
+		c.Partitions = slices.Delete(c.Partitions, test.partitions, 10)
+		test.change(&c)
+
+		plan := Next(c, l)
+		if len(copied(plan)) != test.copies || len(plan.Unplaced) != test.unplaced {
+			t.Errorf("%s: want %d copies, and %d unplaced, not %d:\n%s", name, test.copies, test.unplaced, len(plan.Unplaced), tell(plan))
+		}
+		if got := fmt.Sprint(plan.Crowded); name == "it fits" && got != "[{3 50 0.05}]" {
+			t.Errorf("the warning is about %s", got)
+		}
+	}
+}
+
+// Broker 1 is lost with two partitions left, and broker 4 is 78 % full.
+func TestReplacementNeedsNoHistory(t *testing.T) {
+	for name, test := range map[string]struct {
+		rack      string
+		peerDisks Disk
+		returned  bool
+		copies    int
+	}{
+		"it ends like its peers":        {"a", Disk{Total: 1000, Free: 140}, false, 2},
+		"it ends a little fuller":       {"a", Disk{Total: 1050, Free: 190}, false, 2},
+		"its peers have larger disks":   {"a", Disk{Total: 2000, Free: 1140}, false, 2},
+		"it is in another rack":         {"d", Disk{Total: 1000, Free: 140}, false, 2},
+		"it is a lost rack's survivor":  {"b", Disk{Total: 1000, Free: 140}, false, 0},
+		"it is half of a returned rack": {"a", Disk{Total: 1050, Free: 190}, true, 0},
+	} {
+		c := Cluster{Brokers: brokersIn("a", "b", "c", test.rack), Partitions: parts(40, ids{2, 3, 1}, ids{3, 2, 1})}
+		c.Partitions = append(c.Partitions, Partition{Topic: "u", Replicas: ids{2, 3, 4}, Leader: 2, Bytes: 780})
+		lose(&c.Brokers[0])
+		c.Brokers[1].Disk, c.Brokers[2].Disk = test.peerDisks, test.peerDisks
+		c.Brokers[3].Disk, c.Brokers[3].Returned = Disk{Total: 1000, Free: 220}, test.returned
+		if plan := Next(c, DefaultLimits()); len(copied(plan)) != test.copies {
+			t.Errorf("%s:\n%s", name, tell(plan))
+		}
 	}
 }
 

@@ -48,14 +48,19 @@ func (w *work) toOtherRack(p *part) (best queued) {
 	return best
 }
 
-// fitForRacks lets a broker that has returned, or that replaces a lost one, become as full as its rack was before.
-// While a part of that rack takes no replicas, a returned broker would get that part's share too, so it keeps the floor.
+// fitForRacks lets a broker that has returned become as full as its rack was before. While a part of that rack takes no
+// replicas, it would get that part's share too. It then becomes at most as full as its peers, like any other broker.
 func (w *work) fitForRacks(p *part, from, to *node) fit {
 	absent := func(n *node) bool { return !n.takes && n.rackOf == to.rackOf }
-	if to.Spare || (to.Returned && !slices.ContainsFunc(w.nodes, absent)) {
-		return w.fit(to, p, lowestFloor*w.limits.MinFree)
+	switch {
+	case to.Returned && !slices.ContainsFunc(w.nodes, absent):
+		return w.fit(to, p, w.boundedFloor(0))
+	case to.holds(p, w.disks.floor(fillingBelow)) && w.leavesRoom(from, to, p.Bytes):
+		return fitsAboveFloor
+	case to.standing.peersFree < w.limits.MinFree:
+		return w.fit(to, p, w.boundedFloor(to.standing.peersFree))
 	}
-	return fitsIf(to.holds(p, w.disks.floor(fillingBelow)) && w.leavesRoom(from, to, p.Bytes))
+	return fitsNot
 }
 
 // forced is how many pairs of so many replicas must share a rack, with the brokers there are.

@@ -31,6 +31,7 @@ type node struct {
 	exits         map[string]bool // the racks to which any of its replicas may go, as far as they were checked
 
 	sends, receives lane
+	standing        standing
 	// reportedFree is the free space before the plan, with what is about to be freed.
 	reportedFree int64
 	// incoming is what Disk.Free was lowered by for the copies that began before the plan.
@@ -142,6 +143,7 @@ func newWork(c Cluster, l Limits) *work {
 	}
 	w.groupTopics()
 	w.accountMoves()
+	w.compareWithPeers()
 	w.bounds()
 	return w
 }

@@ -1,0 +1,105 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// standInSlack is how much more than its peers a lost broker can have stored, because balancing tolerates that much.
+const standInSlack = 1.1
+
+// standing compares a broker's disk with those of its peers before the plan. It recognizes the replacement of a lost
+// broker without a history, so a new controller continues what the previous one began (L11).
+type standing struct {
+	free      float64 // its own free share
+	peersFree float64 // the median of the others' free shares
+	// standsIn has the lost brokers whose remaining replicas it can all take, each with the floor for that.
+	standsIn map[kafkaproto.NodeID]float64
+}
+
+// compareWithPeers sets the standing of the brokers that take replicas.
+func (w *work) compareWithPeers() {
+	var known []*node
+	for _, n := range w.nodes {
+		n.standing = standing{free: n.freeShare(n.reportedFree, 0), peersFree: 1}
+		if n.takes && n.Disk.known() {
+			known = append(known, n)
+		}
+	}
+	if len(known) < 2 {
+		return
+	}
+
+	var free, stored []float64
+	for _, n := range known {
+		free, stored = append(free, n.standing.free), append(stored, n.load[Bytes])
+	}
+	slices.Sort(free)
+	slices.Sort(stored)
+
+	for _, n := range known {
+		n.standing.peersFree = medianWithout(free, n.standing.free)
+		n.standing.standsIn = w.standsIn(n, medianWithout(stored, n.load[Bytes]))
+	}
+}
+
+// medianWithout leaves out one of the sorted values. Of two middle values it returns the lower.
+func medianWithout(sorted []float64, own float64) float64 {
+	middle := (len(sorted) - 2) / 2
+	if own <= sorted[middle] {
+		middle++
+	}
+	return sorted[middle]
+}
+
+// standsIn finds the lost brokers whose remaining replicas would leave n about as full as its peers. A survivor has its
+// own share already, and would end with two.
+func (w *work) standsIn(n *node, peersStore float64) map[kafkaproto.NodeID]float64 {
+	if n.Returned { // Its rack's other brokers may return too.
+		return nil
+	}
+
+	floors := make(map[kafkaproto.NodeID]float64)
+	for _, lost := range w.nodes {
+		if !lost.lost {
+			continue
+		}
+
+		floor := w.boundedFloor(1 - standInSlack*(1-n.standing.peersFree))
+		hasChoice := func(p *part) bool { return len(p.Replicas) < w.takers }
+		if len(lost.on) > 0 && n.load[Bytes]+lost.load[Bytes] <= standInSlack*peersStore && !slices.ContainsFunc(lost.on, hasChoice) {
+			floor = w.boundedFloor(0) // The peers may have larger disks, but they have these partitions already.
+		}
+
+		misfits := func(p *part) bool { return slices.Contains(p.Replicas, n.ID) || !w.keepsRacks(p.Replicas, lost.ID, n) }
+		if n.keeps(floor, n.reportedFree, int64(lost.load[Bytes])) && !slices.ContainsFunc(lost.on, misfits) {
+			floors[lost.ID] = floor
+		}
+	}
+	return floors
+}
+
+// repairFloor is the free share that a broker keeps when it gets a lost broker's replica. The survivors of a lost rack
+// keep the whole floor, however full their peers are.
+func (w *work) repairFloor(replicas []kafkaproto.NodeID, lost kafkaproto.NodeID, to *node) float64 {
+	floor, ok := to.standing.standsIn[lost]
+	if !ok {
+		floor = w.boundedFloor(to.standing.peersFree)
+	}
+	if floor < w.limits.MinFree && !w.keepsRacks(replicas, lost, to) {
+		floor = w.limits.MinFree
+	}
+	return floor
+}
+
+// keepsRacks reports whether no more of the other replicas are in the rack of to than in that of from.
+func (w *work) keepsRacks(replicas []kafkaproto.NodeID, from kafkaproto.NodeID, to *node) bool {
+	source, more := w.byID[from], 0
+	for _, id := range replicas {
+		if n := w.byID[id]; n != nil && n != source && n != to {
+			more += oneIf(n.rackOf == to.rackOf) - oneIf(source != nil && n.rackOf == source.rackOf)
+		}
+	}
+	return more <= 0
+}
