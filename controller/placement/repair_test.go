@@ -265,6 +265,19 @@ func TestReplacementNeedsNoHistory(t *testing.T) {
 	}
 }
 
+// Broker 2 is 93 % full, broker 4 is 70 % full, and only broker 3 can take broker 1's replicas.
+func TestOneFullBrokerLowersNoOtherFloor(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("", "", "", ""), Partitions: parts(40, slices.Repeat([]ids{{2, 4, 1}}, 8)...)}
+	c.Partitions = append(c.Partitions, Partition{Topic: "u", Replicas: ids{2, 3, 4}, Leader: 2, Bytes: 610})
+	lose(&c.Brokers[0])
+	c.Brokers[1].Disk = Disk{Total: 1000, Free: 70}
+	c.Brokers[2].Disk = Disk{Total: 900, Free: 290}
+	c.Brokers[3].Disk = Disk{Total: 1330, Free: 400}
+	if plan := Next(c, DefaultLimits()); len(copied(plan)) != 2 {
+		t.Error(tell(plan))
+	}
+}
+
 func TestCopyToAFillingDiskIsStopped(t *testing.T) {
 	const stopped = "t-0: [2 3] -> [2 1], copies nothing: the copy to broker 3 is stopped, because its disk is filling"
 	for name, test := range map[string]struct {

@@ -39,18 +39,17 @@ func (w *work) compareWithPeers() {
 	slices.Sort(stored)
 
 	for _, n := range known {
-		n.standing.peersFree = medianWithout(free, n.standing.free)
-		n.standing.standsIn = w.standsIn(n, medianWithout(stored, n.load[Bytes]))
+		// Both choices are the stricter one. Otherwise one full broker of three would let a repair fill the other two.
+		_, n.standing.peersFree = mediansWithout(free, n.standing.free)
+		peersStore, _ := mediansWithout(stored, n.load[Bytes])
+		n.standing.standsIn = w.standsIn(n, peersStore)
 	}
 }
 
-// medianWithout leaves out one of the sorted values. Of two middle values it returns the lower.
-func medianWithout(sorted []float64, own float64) float64 {
-	middle := (len(sorted) - 2) / 2
-	if own <= sorted[middle] {
-		middle++
-	}
-	return sorted[middle]
+// mediansWithout leaves out one of the sorted values, and returns the two middle ones of the rest, which may be the same.
+func mediansWithout(sorted []float64, own float64) (lower, upper float64) {
+	other := func(at int) float64 { return sorted[at+oneIf(own <= sorted[at])] }
+	return other((len(sorted) - 2) / 2), other((len(sorted) - 1) / 2)
 }
 
 // standsIn finds the lost brokers whose remaining replicas would leave n about as full as its peers. A survivor has its
