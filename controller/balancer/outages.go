@@ -12,7 +12,8 @@ import (
 // too, so that a new controller does not begin to wait for a lost broker again.
 type outages struct {
 	fenced   map[kafkaproto.NodeID]time.Time // since when
-	returned map[kafkaproto.NodeID]bool      // after it was lost, and no node has been removed since
+	returned map[kafkaproto.NodeID]bool      // after it was lost, and no node has been removed since it was fenced
+	outlived map[kafkaproto.NodeID]bool      // is fenced, and a node has been removed meanwhile
 }
 
 // see takes in a change of the nodes.
@@ -20,11 +21,12 @@ func (o *outages) see(now time.Time, img *meta.Image, lostAfter time.Duration) {
 	next := outages{
 		fenced:   make(map[kafkaproto.NodeID]time.Time),
 		returned: make(map[kafkaproto.NodeID]bool),
+		outlived: make(map[kafkaproto.NodeID]bool),
 	}
+
+	removed := false // The brokers that stay may then be too few for all that their rack held.
 	for id := range o.returned {
-		if img.Node(id) == nil { // The brokers that stay may be too few for all that their rack held.
-			clear(o.returned)
-		}
+		removed = removed || img.Node(id) == nil
 	}
 
 	for _, n := range img.Nodes() {
@@ -32,10 +34,12 @@ func (o *outages) see(now time.Time, img *meta.Image, lostAfter time.Duration) {
 		if !wasFenced {
 			since = now
 		}
+
+		outlived := removed || o.outlived[n.ID]
 		if n.Fenced {
-			next.fenced[n.ID] = since
+			next.fenced[n.ID], next.outlived[n.ID] = since, outlived
 		}
-		next.returned[n.ID] = o.returned[n.ID] || (wasFenced && !n.Fenced && now.Sub(since) >= lostAfter)
+		next.returned[n.ID] = !outlived && (o.returned[n.ID] || (wasFenced && !n.Fenced && now.Sub(since) >= lostAfter))
 	}
 	*o = next
 }

@@ -158,6 +158,27 @@ func TestOnlyALostBrokerCountsAsReturned(t *testing.T) {
 	}
 }
 
+func TestBrokerThatOutlivedARemovedOneDoesNotCountAsReturned(t *testing.T) {
+	w := newWorld(t, 3)
+	w.brokers[2].down, w.brokers[3].down = true, true
+	w.run(700)
+	w.do(meta.UnregisterBroker{ID: 3})
+	w.run(2)
+
+	for _, want := range []bool{false, true} { // The second outage sees no removal.
+		w.restart(2)
+		w.run(2)
+
+		brokers := []placement.Broker{{ID: 2}}
+		if w.brokers[1].core.outages.describe(w.now, brokers); brokers[0].Returned != want {
+			t.Errorf("want returned %v", want)
+		}
+
+		w.brokers[2].down = true
+		w.run(700)
+	}
+}
+
 // Below feature level 12, a client's list of replicas is recorded like the controller's own.
 func TestFollowersAreReorderedUnlessReassigned(t *testing.T) {
 	w := newWorld(t, 3)
