@@ -30,7 +30,7 @@ type production struct {
 
 	// failsOver makes a new controller take over every few hours.
 	failsOver bool
-	// warned means that a drain has fitted only below the floor, which the operator is told. The comparison pauses.
+	// warned means that a drain has fitted only below the floor, which the operator is told.
 	warned bool
 
 	// These are since the last call of run.
@@ -110,8 +110,7 @@ func (m *production) failOver() {
 	}
 }
 
-// noteWarning pauses the comparison with the twin when a drain that fits will go below the floor. Only a plan
-// without copies under way is certain of that.
+// noteWarning notes that a drain that fits will go below the floor. Only a plan without copies under way is certain of that.
 func (m *production) noteWarning(plan Plan) {
 	drains := slices.ContainsFunc(plan.Moves, func(move Move) bool { return move.Cause == CauseDrain && move.Copy > 0 })
 	if drains && len(plan.Unplaced) == 0 && len(plan.Crowded) > 0 && len(m.done) == 0 {
@@ -150,7 +149,7 @@ func (m *production) measure() {
 	}
 
 	for i := range m.Partitions {
-		if p := &m.Partitions[i]; !m.warned && m.accepts(m.twin[i], twinUsed) && !m.accepts(holders(p), used) {
+		if p := &m.Partitions[i]; m.accepts(m.twin[i], twinUsed) && !m.accepts(holders(p), used) {
 			m.t.Fatalf("after %s, %s-%d on %v rejects writes only with the balancer: %+v", m.now, p.Topic, p.ID.Partition, holders(p), m.Brokers)
 		}
 	}
@@ -223,6 +222,21 @@ func (m *production) finish(at int) {
 	m.copied += p.Bytes
 	p.Moving, p.Adding, p.Removing = false, nil, nil
 	delete(m.done, at)
+	m.acceptDrain()
+}
+
+// acceptDrain gives the twin the result of a drain that the operator was warned of, once it has ended. On Kafka the
+// operator would have made the same reassignments. Until then, and if it never ends, the twin has not moved anything.
+func (m *production) acceptDrain() {
+	draining := func(id kafkaproto.NodeID) bool { return m.broker(id).Draining }
+	if !m.warned || slices.ContainsFunc(m.Partitions, func(p Partition) bool { return slices.ContainsFunc(holders(&p), draining) }) {
+		return
+	}
+
+	m.warned = false
+	for i := range m.Partitions {
+		m.twin[i] = holders(&m.Partitions[i])
+	}
 }
 
 // checkReceivers requires that no broker gets large copies from more senders than the limits and one urgent move allow.

@@ -26,15 +26,6 @@ func (d *durations) evacuate(t *testing.T, m *production) Plan {
 	d.asAssigned += asAssigned
 	d.ideal += ideal
 
-	// On Kafka the operator would have made the same reassignments, so the comparison continues from their result. A drain
-	// that has not ended has no such excuse.
-	if m.warned && len(last.Unplaced) == 0 {
-		for i, p := range m.Partitions {
-			m.twin[i] = p.Replicas
-		}
-	}
-
-	m.warned = false
 	m.wait()
 	return last
 }
