@@ -29,7 +29,7 @@ type runningCopy struct {
 
 // describe marks the automatic and the overdue reassignments of a cluster, and returns those that still run. rate is the
 // senders' throttle, or negative.
-func (old copies) describe(now time.Time, c *placement.Cluster, rate int64) copies {
+func (running copies) describe(now time.Time, c *placement.Cluster, rate int64) copies {
 	fenced := make(map[kafkaproto.NodeID]bool)
 	returned := make(map[kafkaproto.NodeID]bool)
 	for _, b := range c.Brokers {
@@ -43,27 +43,27 @@ func (old copies) describe(now time.Time, c *placement.Cluster, rate int64) copi
 		}
 	}
 
-	running := make(copies)
+	next := make(copies)
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
 		if !p.Moving {
 			continue
 		}
 
-		r := old[p.ID]
+		r := running[p.ID]
 		down := slices.ContainsFunc(p.Removing, func(id kafkaproto.NodeID) bool { return fenced[id] })
 		if r == nil || !slices.Equal(r.target, p.Replicas) {
-			r = &runningCopy{target: p.Replicas, inherited: old == nil && down, since: now}
+			r = &runningCopy{target: p.Replicas, inherited: running == nil && down, since: now}
 		}
 		r.queued = max(r.queued, queued[p.Leader])
 
 		// A new controller takes over the repairs of the previous one. A move off a broker that only restarted is none.
 		repair := down || slices.ContainsFunc(p.Removing, func(id kafkaproto.NodeID) bool { return returned[id] })
-		running[p.ID] = r
+		next[p.ID] = r
 		p.Automatic = r.automatic || (r.inherited && repair)
 		p.Overdue = r.overdue(now, p.In, rate)
 	}
-	return running
+	return next
 }
 
 // overdue is never true with a throttle of 0, because a further copy would not advance either.
