@@ -171,7 +171,8 @@ func (w *world) lead() {
 				delete(w.copied, id)
 				continue
 			}
-			if w.copied[id] += copyRate; adding && (w.copied[id] < w.bytes[id] || w.stuck[id]) {
+			w.copied[id] += copyRate
+			if adding && (w.copied[id] < w.bytes[id] || w.stuck[id]) {
 				continue
 			}
 			w.place(id, p)

@@ -200,7 +200,8 @@ func (m *production) advance() {
 	m.now += step
 	for at := range m.done {
 		p := &m.Partitions[at]
-		if m.done[at] += step.Seconds() * throttle / sends[p.Leader]; m.done[at] >= float64(p.Bytes) {
+		m.done[at] += step.Seconds() * throttle / sends[p.Leader]
+		if m.done[at] >= float64(p.Bytes) {
 			m.finish(at)
 		}
 	}
