@@ -62,6 +62,9 @@ type Broker struct {
 	MaxOpenFiles      int           // 0: to be chosen
 	Cleaner           Cleaner
 
+	// AdmissionDelay is sluice.admission.delay.ms, and 0 if admission is disabled. It can change at run time.
+	AdmissionDelay time.Duration
+
 	Offsets  Offsets
 	Group    Group
 	Txn      Txn
@@ -192,6 +195,8 @@ func newBroker(l *Layers) *Broker {
 		ScrubRate:         r.long("sluice.scrub.bytes.per.second"),
 		MaxOpenFiles:      r.number("sluice.max.open.files"),
 		Cleaner:           newCleaner(r),
+
+		AdmissionDelay: r.millis("sluice.admission.delay.ms"),
 
 		Offsets:  newOffsets(r),
 		Group:    newGroup(r),

@@ -267,6 +267,11 @@ var logKeys = []Key{
 			"memory or a container's own files without a warning. See `sluice docs operate/monitor`.",
 	},
 	{
+		Name: "sluice.admission.delay.ms", Type: Int, Default: "40", Valid: between(0, 1000), Ours: true, Update: Anywhere, FeatureLevel: 12,
+		Doc: "The delay that heavy writers may cause for other clients before the broker slows them, beyond syncs and round trips. " +
+			"Without other clients it is five times as long. 0 disables admission. See `sluice docs operate/maintain`.",
+	},
+	{
 		Name: "sluice.wal.dir", Type: String, Null: true, Ours: true,
 		Doc: "The absolute path, of at most 400 bytes, of a directory on another volume for the write-ahead log. See `sluice docs operate/deploy`.",
 	},

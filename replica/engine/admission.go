@@ -22,9 +22,11 @@ const (
 type admitter struct {
 	e         *Engine
 	bystander atomic.Bool // since the last tick
+	disabled  atomic.Bool // written under mu
 
 	mu         sync.Mutex
 	machine    *admission.Machine // nil before the first ticket
+	delay      time.Duration      // 0 until it is set
 	partitions []*admitted
 	timer      clock.Timer // nil without ticks
 	idleTicks  int
@@ -71,6 +73,9 @@ func (a *admitter) unlock() {
 func (a *admitter) watchLocked(now time.Duration, p *Partition) *admitted {
 	if a.machine == nil {
 		a.machine = admission.New(now)
+	}
+	if a.delay > 0 {
+		a.machine.SetDelay(a.delay)
 	}
 
 	s := p.admitted.Load()
@@ -133,10 +138,11 @@ func (a *admitter) tick() {
 	}
 }
 
-// reviewLocked frees the tickets that will never become durable here, and returns the partition's backlog.
+// reviewLocked frees the tickets that will never become durable here, or all while admission is disabled.
+// It returns the partition's backlog.
 func (s *admitted) reviewLocked(now time.Duration) int64 {
 	cuts := s.p.cuts.Load()
-	if cuts == s.cuts && s.p.needsTurns() {
+	if cuts == s.cuts && s.p.needsTurns() && !s.a.disabled.Load() {
 		s.advanceLocked(now) // A change between one replica and several reports nothing.
 		return s.backlog.Load()
 	}
@@ -167,6 +173,17 @@ func (p *Partition) noteDurable() {
 func (s *admitted) advanceLocked(now time.Duration) {
 	s.a.machine.Advance(now, &s.log, s.p.log.SyncedOffset(), s.p.HighWatermark())
 	s.inFlight.Store(!s.log.IsIdle())
+}
+
+// SetAdmissionDelay sets the time that heavy writers may add to the writes of others (sluice.admission.delay.ms).
+// With 0, every Turn begins at once, and those that wait begin within 100 ms.
+func (e *Engine) SetAdmissionDelay(delay time.Duration) {
+	a := &e.admitter
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	a.delay = delay
+	a.disabled.Store(delay <= 0)
 }
 
 // close ends all waits.

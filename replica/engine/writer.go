@@ -50,7 +50,7 @@ type Turn struct {
 
 // TakeTurn does not block. The caller must End the turn.
 func (e *Engine) TakeTurn(p *Partition, r TurnRequest) *Turn {
-	if r.Weight == 0 || !p.needsTurns() {
+	if r.Weight == 0 || e.admitter.disabled.Load() || !p.needsTurns() {
 		return nil
 	}
 
@@ -158,6 +158,28 @@ func (e *Engine) Slowed() Slowed {
 		return Slowed{}
 	}
 	return Slowed(a.machine.Slowed())
+}
+
+// AdmissionWindow is the state of a bound on the bytes that are appended and not yet durable.
+type AdmissionWindow struct {
+	// Limit and Used are in bytes.
+	Limit, Used int64
+	// Delay is how long the bytes of the last measurement stayed in the window.
+	Delay time.Duration
+}
+
+// AdmissionWindows returns the window of this broker's disk, and the fullest of those for sets of followers.
+// Both are zero before the first Turn, and while admission is disabled.
+func (e *Engine) AdmissionWindows() (disk, replication AdmissionWindow) {
+	a := &e.admitter
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.machine == nil || a.disabled.Load() {
+		return disk, replication
+	}
+
+	own, route := a.machine.Windows()
+	return AdmissionWindow(own), AdmissionWindow(route)
 }
 
 // DiskWorkedAgo returns the time since the commit rounds have last shown that the disk works, if they ever have.

@@ -169,6 +169,10 @@ var brokerFamilies = []Family{
 	{"sluice_wal_compression_saved_bytes_total", Counter, "Bytes that compression saved in the write-ahead log.", nil},
 	{"sluice_disk_saturated", Gauge, "1 while the disk limits the rate of appends, and up to a minute longer.", nil},
 	{"sluice_writes_slowed_seconds_total", Counter, "Time in which heavy writers waited for admission, by cause: disk, replication or catch_up.", []string{"cause"}},
+	{"sluice_admission_window_bytes", Gauge, "Bytes that may wait for the `disk`, or for `replication` to the followers with the fullest window, before heavy writers are slowed; " +
+		"0 while admission is disabled or unused.", []string{"resource"}},
+	{"sluice_admission_window_used_bytes", Gauge, "Admitted bytes that wait for that resource.", []string{"resource"}},
+	{"sluice_admission_window_delay_seconds", Gauge, "How long admitted bytes waited for that resource in the last measurement.", []string{"resource"}},
 	{"sluice_disk_write_amplification", Gauge, "Bytes that the broker's block devices wrote per appended byte, over at least the last minute; 0 if unknown.", nil},
 	{"sluice_scrub_progress_ratio", Gauge, "Share of the sealed segments' bytes that the current pass of the scrub has covered; 1 while no pass runs.", nil},
 	{"sluice_scrub_last_completed_timestamp_seconds", Gauge, "When the last pass of the scrub ended; 0 before the first, or if the scrub is disabled.", nil},

@@ -220,6 +220,7 @@ func (b *Broker) applySettings() {
 	b.Engine.SetCatchUpRate(cfg.CatchUpRate)
 	b.Engine.SetFetchRate(cfg.FetchRate)
 	b.Engine.SetLeaderRebalance(cfg.LeaderRebalance)
+	b.Engine.SetAdmissionDelay(cfg.AdmissionDelay)
 	b.Store.SetCleaner(cleanerOptions(cfg))
 	if r := b.objects.Reader; r != nil {
 		r.SetLimits(remote.Limits{FetchBytesPerSec: cfg.Remote.FetchRate, IndexCacheBytes: cfg.Remote.IndexCacheBytes})

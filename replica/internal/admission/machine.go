@@ -13,9 +13,10 @@ const (
 	TickEvery = 100 * time.Millisecond
 
 	// The delay that a load may cause is a time and a number of syncs, so that the fixed cost of a sync does not limit
-	// the rate. It is longer for a load that nobody else waits behind.
-	sharedDelay, sharedSyncs = 40 * time.Millisecond, 6
-	aloneDelay, aloneSyncs   = 200 * time.Millisecond, 30
+	// the rate. SetDelay replaces the time.
+	defaultDelay, sharedSyncs = 40 * time.Millisecond, 6
+	// aloneFactor multiplies both for a load that nobody else waits behind.
+	aloneFactor = 5
 	// maxSyncAllowance bounds what the syncs add beyond the two that a batch waits for in any case.
 	maxSyncAllowance = 200 * time.Millisecond
 
@@ -90,6 +91,7 @@ type Machine struct {
 	granted  []*Ticket
 	yielding yielding
 
+	delay       time.Duration
 	syncCost    time.Duration
 	loadSince   time.Duration // when tickets began to wait, without a loadGap since
 	waitedAt    time.Duration // when a ticket was last seen waiting
@@ -106,11 +108,15 @@ func New(now time.Duration) *Machine {
 		routes: make(map[uint64]*window),
 		queue:  queue{users: make(map[memory.Owner]*user)},
 
+		delay:       defaultDelay,
 		waitedAt:    now - 2*loadGap,
 		sharedUntil: now,
 		sweptAt:     now,
 	}
 }
+
+// SetDelay sets the time that a load may add to the writes of others. The windows follow with their next measurements.
+func (m *Machine) SetDelay(delay time.Duration) { m.delay = delay }
 
 // Request reports whether a ticket is granted at once. Otherwise Granted returns it later. The caller must end each granted
 // ticket with Appended or Cancel.
@@ -184,13 +190,25 @@ func (m *Machine) IsIdle() bool {
 // Slowed returns the totals since New.
 func (m *Machine) Slowed() Slowed { return m.slowed }
 
+// Windows returns the window of the disk, and that of the route whose window is fullest.
+func (m *Machine) Windows() (disk, route Window) {
+	var fullest float64
+	for _, w := range m.routes {
+		if fill := float64(w.used) / float64(w.limit); fill >= fullest {
+			fullest = fill
+			route = w.state()
+		}
+	}
+	return m.disk.state(), route
+}
+
 // goal returns the delay at which a window holds its resource. Raft's own window can add a second round trip.
 func (m *Machine) goal(now time.Duration, w *window) time.Duration {
-	delay, syncs := aloneDelay, time.Duration(aloneSyncs)
+	factor := time.Duration(aloneFactor)
 	if now < m.sharedUntil || m.yielding.active {
-		delay, syncs = sharedDelay, sharedSyncs
+		factor = 1
 	}
-	return delay + min(syncs*m.syncCost, 2*m.syncCost+maxSyncAllowance) + 2*w.roundTrip
+	return factor*m.delay + min(factor*sharedSyncs*m.syncCost, 2*m.syncCost+maxSyncAllowance) + 2*w.roundTrip
 }
 
 func (m *Machine) windowOf(now time.Duration, r Route) *window {

@@ -27,6 +27,14 @@ type window struct {
 	period    period
 }
 
+// Window is the state of a window.
+type Window struct {
+	Limit, Used int64
+	Delay       time.Duration
+}
+
+func (w *window) state() Window { return Window{Limit: w.limit, Used: w.used, Delay: w.delay} }
+
 // period is the measurement from which the next limit follows.
 type period struct {
 	start       time.Duration
