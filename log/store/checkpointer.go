@@ -85,7 +85,7 @@ func (c *checkpointer) load() diskLoad {
 	switch {
 	case c.appended-before < c.policy.bytes/idleShare:
 		return diskIdle
-	case c.s.committer.Saturated():
+	case c.s.committer.Read().Narrow:
 		return diskSaturated
 	}
 	return diskBusy

@@ -14,9 +14,7 @@ type committer struct {
 	*commit.Committer
 	s       *Store
 	beganMs atomic.Int64 // start of the current round by Store.steady, or 0
-	speed   diskSpeed
 	awaited awaitedSyncs
-	work    roundWork // of the current round
 }
 
 func newCommitter(s *Store) *committer { return &committer{Committer: commit.New(), s: s} }
@@ -26,7 +24,7 @@ func (c *committer) start() {
 	c.Start(commit.Options{
 		FS: s.fs, Dir: s.o.Dir, Journal: s.journal, WAL: s.wal.Log, Clock: s.clock, Logger: s.log, Manual: s.o.knobs.manual,
 		SyncFile: s.fds.sync, Backlog: s.wal.buffered.Load, Busy: c.setBusy, Fail: s.fail, Err: s.Err, ErrStopped: ErrClosed,
-		Priority: s.priority, Jobs: s.jobs,
+		Priority: s.priority, Jobs: s.jobs, Appended: s.wal.appended.Load,
 	})
 	if !s.o.knobs.manual {
 		s.wal.Start()
@@ -45,11 +43,8 @@ func (c *committer) close() {
 func (c *committer) setBusy(busy bool) {
 	if busy {
 		c.beganMs.Store(c.s.stalls.clock.Millis())
-		c.work = roundWork{}
-		c.speed.begin(c.s.clock.Steady(), c.s.wal.appended.Load())
 	} else {
 		c.beganMs.Store(0)
-		c.speed.end(c.s.clock.Steady(), c.s.wal.appended.Load(), c.work)
 	}
 }
 
@@ -67,7 +62,10 @@ func (c *committer) background() {
 }
 
 // Syncs returns the number of commit rounds and their total time.
-func (s *Store) Syncs() (rounds int64, took time.Duration) { return s.committer.Syncs() }
+func (s *Store) Syncs() (rounds int64, took time.Duration) {
+	r := s.committer.Read()
+	return r.Count, r.Time
+}
 
 func unlessGone(err error) error { return commit.UnlessGone(err) }
 
@@ -106,7 +104,6 @@ func (t *target) Prepare(p *commit.Plan) bool {
 	default:
 		p.Segments = append(p.Segments, m.active)
 	}
-	l.store.committer.work = roundWork{anything: true, segments: len(p.Segments) > 0}
 	return true
 }
 

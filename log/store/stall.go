@@ -79,7 +79,7 @@ func (w *stalls) look() {
 			w.sync.beganMs, w.sync.sinceMs = began, began
 		}
 		w.sync.sinceMs = min(now, w.sync.sinceMs+pausedMs)
-		oldest = stall{min(now, w.sync.sinceMs+w.s.committer.speed.allowance().Milliseconds()), "a sync"}
+		oldest = stall{min(now, w.sync.sinceMs+allowance(w.s.committer.Read()).Milliseconds()), "a sync"}
 	}
 	if w.s.mu.TryLock() { // else a log is being made
 		w.logs = w.s.logsLocked()

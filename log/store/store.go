@@ -70,7 +70,7 @@ type Options struct {
 	CheckpointBytes int64
 	// WALBytes limits the disk space of the write-ahead log. 0 sizes it by its load, and a negative value disables it.
 	WALBytes int64
-	// WALCompression is "always" or "never". Otherwise the write-ahead log is compressed while the disk is saturated.
+	// WALCompression is "always" or "never". Otherwise the write-ahead log is compressed while the disk lacks bandwidth.
 	WALCompression string
 	// WALDir is the absolute path of a directory for the write-ahead log; empty: Dir. It may change after a clean Close.
 	WALDir string

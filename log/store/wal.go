@@ -61,7 +61,7 @@ func newWriteAhead(s *Store) *writeAhead {
 		FS: s.fs, Dir: path.Join(s.o.Dir, wal.DirName), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes, Jobs: s.jobs,
 		Gate: s.o.Gate, Reserve: s.o.Reserve, SyncMany: s.syncMany, OnFailed: func(err error) { _ = s.fail(err) },
 		MayCompress: func() bool { return s.formatLevel() >= feature.Level9 && s.o.WALCompression != "never" },
-		Compress:    func() bool { return s.o.WALCompression == "always" || s.committer.Saturated() },
+		Compress:    func() bool { return s.o.WALCompression == "always" || s.committer.Read().Narrow },
 		Spreads:     func() bool { return takesHints(s.o.FS, s.o.Dir) },
 		Priority:    s.priority, SyncWritten: func(n int, sync func(int) error) error { return syncWritten(s, n, sync) },
 	}))}
@@ -239,7 +239,9 @@ func (w *walSegment) StartWriteback() error { return commit.StartWriteback(w.seg
 // WALStats returns the counters of the write-ahead log.
 func (s *Store) WALStats() wal.Stats {
 	stats := s.home.stats()
-	stats.Load = wal.Load{Bytes: s.wal.appended.Load(), Saturated: s.committer.Saturated(), DataDir: s.o.Dir, OwnDir: s.o.WALDir}
-	stats.Load.Syncs = s.committer.AwaitedSyncs()
+	r := s.committer.Read()
+	stats.Load = wal.Load{
+		Bytes: s.wal.appended.Load(), DataDir: s.o.Dir, OwnDir: s.o.WALDir, Saturated: r.Saturated, Syncs: r.Syncs, Rounds: r.Rounds,
+	}
 	return stats
 }

@@ -74,7 +74,7 @@ func TestWALDoesNotCompressCompressedBatches(t *testing.T) {
 	}
 }
 
-func TestWALIsCompressedOnlyWhileTheDiskIsSaturated(t *testing.T) {
+func TestWALIsCompressedOnlyWhileTheDiskLacksBandwidth(t *testing.T) {
 	r := newCompressingRig(t, "auto")
 	l, other := r.strict(1), r.strict(2)
 	for _, c := range []struct {
@@ -95,8 +95,8 @@ func TestWALIsCompressedOnlyWhileTheDiskIsSaturated(t *testing.T) {
 			appendTo(t, other, values(1, strings.Repeat("b", 200<<10)))
 			r.write(l, compressible[:2000])
 		}
-		if saturated := r.WALStats().Load.Saturated; saturated != c.want || (r.WALStats().SavedBytes > before) != c.want {
-			t.Errorf("syncs of %v: saturated: %v; %+v", c.sync, saturated, r.WALStats())
+		if narrow := r.committer.Read().Narrow; narrow != c.want || (r.WALStats().SavedBytes > before) != c.want {
+			t.Errorf("syncs of %v: narrow: %v; %+v", c.sync, narrow, r.WALStats())
 		}
 	}
 }

@@ -113,7 +113,7 @@ func (c *peers) startBalancer() {
 	var saturated func() bool
 	if b.o.Simulation == nil { // A simulated disk has no capacity.
 		disk = c.disk
-		saturated = (&diskSaturation{store: b.Store, engine: b.Engine}).sample
+		saturated = func() bool { return b.Store.WALStats().Load.Saturated }
 	}
 	c.balancer = balancer.Start(balancer.Options{
 		Jobs: c.b.Store.Jobs(),

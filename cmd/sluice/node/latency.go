@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -27,8 +28,16 @@ func (w *writeWatch) counters() activity.WriteSample {
 		Syncs:     disk.Syncs.Count,
 		SlowSyncs: disk.Syncs.Slow,
 		SyncTime:  disk.Syncs.Time,
-		Saturated: disk.Saturated,
+		CPU:       w.cpu(),
 	}
+}
+
+// cpu is zero on a simulated machine, whose time is not that of the kernel's counters.
+func (w *writeWatch) cpu() activity.CPUQuota {
+	if w.n.o.Machine.Clock != nil {
+		return activity.CPUQuota{}
+	}
+	return cpuQuota(os.DirFS("/"))
 }
 
 // sample is a loop that fills the history behind latency.
@@ -63,6 +72,15 @@ func (w *writeWatch) problems() (all []host.Problem) {
 	if l.Slowed != nil {
 		all = append(all, w.slowedProblem(l.Slowed))
 	}
+	if c := l.CPULimit; c != nil {
+		all = append(all, host.Problem{
+			Kind:     "cpu_throttled",
+			Severity: host.Warning,
+			Text: fmt.Sprintf("node %d is throttled by its CPU limit of %.3g cores in %d %% of the scheduler's periods, which delays all requests",
+				w.n.controller.NodeID(), c.Cores, c.Percent),
+			Remedy: "raise or remove the limit: --cpus in Docker, resources.limits.cpu in Kubernetes, or CPUQuota in systemd",
+		})
+	}
 	if !l.DiskSlow || l.DiskSyncs == 0 {
 		return all
 	}
@@ -81,6 +99,8 @@ func (w *writeWatch) slowedProblem(s *activity.Slowdown) host.Problem {
 	switch s.Cause {
 	case activity.ByReplication:
 		cause, capacity = "to the rate of its followers' disks or of the links to them", "give those more bandwidth"
+	case activity.ByCPULimit:
+		cause, capacity = "while it is at its CPU limit", "raise that limit"
 	case activity.ByCatchUp:
 		cause, capacity = "so that a follower can catch up", "wait for that follower"
 	}

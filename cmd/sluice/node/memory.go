@@ -3,7 +3,6 @@ package node
 import (
 	"io/fs"
 	"math"
-	"path"
 	"strconv"
 	"strings"
 )
@@ -68,37 +67,17 @@ func memory(root fs.FS) int64 {
 	return total
 }
 
-// groupLimit is the lowest memory limit of the process's control group and those around it, by
-// version 2 of the interface (cgroups(7)) or version 1; 0: none.
+// groupLimit is the lowest memory limit of the process's control group and those around it; 0: none.
 func groupLimit(root fs.FS) int64 {
 	limit := int64(math.MaxInt64)
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // unreadable: no groups
-	for line := range strings.Lines(string(groups)) {
-		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(parts) != 3 {
-			continue
-		}
-		base, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
-		switch parts[1] {
-		case "":
-		case "memory":
-			base, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
-		default:
-			continue
-		}
-		// In a container the group's own path may not be there: its root is mounted instead.
-		for at := path.Join("/", parts[2]); ; at = path.Dir(at) {
-			for _, file := range files {
-				text, _ := fs.ReadFile(root, path.Join(base, strings.TrimPrefix(at, "/"), file)) // unreadable: no limit
-				if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 {
-					limit = min(limit, n)
-				}
-			}
-			if n := inheritedLimit(root, path.Join(base, at)); n > 0 {
+	for _, dir := range controlGroups(root, "memory") {
+		for _, n := range []int64{
+			groupNumber(root, dir, "memory.max", ""), groupNumber(root, dir, "memory.high", ""),
+			groupNumber(root, dir, "memory.limit_in_bytes", ""),
+			groupNumber(root, dir, "memory.stat", "hierarchical_memory_limit "), // also of ancestors that a container cannot see
+		} {
+			if n > 0 {
 				limit = min(limit, n)
-			}
-			if at == "/" {
-				break
 			}
 		}
 	}
@@ -106,17 +85,4 @@ func groupLimit(root fs.FS) int64 {
 		return 0
 	}
 	return limit
-}
-
-// inheritedLimit returns the lowest limit of a version 1 group and its ancestors, also of those that a container
-// cannot see. It returns 0 for version 2, which has no such field.
-func inheritedLimit(root fs.FS, group string) int64 {
-	stat, _ := fs.ReadFile(root, path.Join(group, "memory.stat")) // unreadable: no limit
-	for line := range strings.Lines(string(stat)) {
-		if text, ok := strings.CutPrefix(line, "hierarchical_memory_limit "); ok {
-			n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // 0 if malformed
-			return n
-		}
-	}
-	return 0
 }

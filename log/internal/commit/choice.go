@@ -11,9 +11,9 @@ const (
 	minPatience, maxPatience = 4, 240
 	// A trial wins if it costs at most this fraction of the path in use.
 	winningRatio = 0.9
-	// A trial does not see the second write of the write-ahead log's entries. On a saturated disk, that moves the ratio
+	// A trial does not see the second write of the write-ahead log's entries. On a narrow disk, that moves the ratio
 	// in favour of the segments, which then win a tie.
-	saturatedBias = 0.1
+	narrowBias = 0.1
 	// patiencePerLoss spaces out trials that lose by much, so that they add about 1 % to the cost.
 	patiencePerLoss = 200
 )
@@ -32,7 +32,7 @@ const (
 // Light loads always use the write-ahead log. Under a heavy load the other route gets a trial of two windows now and
 // then. The first window after a change does not count, because it pays for what the previous route left behind.
 type choice struct {
-	saturated bool // the disk limits the rate, so smaller rounds count as a heavy load too
+	narrow bool // see Reading; smaller rounds count as a heavy load too
 
 	start         time.Duration // of the current window, on the monotonic clock
 	bytes, rounds int64
@@ -68,7 +68,7 @@ func (c *choice) restart(now time.Duration) { *c = choice{start: now, settling: 
 
 func (c *choice) endWindow() {
 	heavy := int64(heavyRoundBytes)
-	if c.saturated {
+	if c.narrow {
 		heavy = largeRoundBytes
 	}
 	switch cost := c.byteSeconds / float64(max(c.bytes, 1)); {
@@ -102,8 +102,8 @@ func (c *choice) endTrial(cost float64) {
 	c.trial, c.windows = false, 0
 	c.widest = 0
 	wins := winningRatio
-	if c.saturated {
-		wins += [...]float64{viaWAL: saturatedBias, viaSegments: -saturatedBias}[c.chosen]
+	if c.narrow {
+		wins += [...]float64{viaWAL: narrowBias, viaSegments: -narrowBias}[c.chosen]
 	}
 	if c.settling = ratio > wins; !c.settling {
 		c.chosen, c.cost, c.patience[viaWAL] = 1-c.chosen, cost, 0

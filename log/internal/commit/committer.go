@@ -58,6 +58,8 @@ type Options struct {
 	SyncFile func(step func() error) error
 	// Backlog returns how many bytes wait for the write-ahead log.
 	Backlog func() int64
+	// Appended returns the size of all appends so far.
+	Appended func() int64
 	// Busy is called at the start and at the end of each round.
 	Busy func(bool)
 	// Fail stops the data directory, and Err returns the cause from then on.
@@ -77,8 +79,9 @@ type Committer struct {
 	direct     atomic.Bool
 	syncer     syncer
 	points     recoveryPoints
-	saturation saturation
-	awaited    syncTimes
+
+	metering sync.Mutex
+	meter    meter
 
 	mu struct {
 		sync.Mutex
@@ -256,6 +259,9 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 	defer c.plan.reset()
 	c.plan.probe = c.route.probe.segments
 	c.o.WAL.BeginRound()
+	c.metering.Lock()
+	c.meter.begin(c.o.Clock.Steady(), c.o.Appended())
+	c.metering.Unlock()
 
 	var early time.Duration // in commits of the write-ahead log
 	prepared := members[:0]
@@ -273,30 +279,41 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 		}
 	}
 
-	c.syncer.nanos.Add(int64(early))
 	c.points.write(&c.plan)
 	begun := c.o.Clock.Steady() - early
 	if err := c.syncer.sync(&c.plan); err != nil {
 		return c.o.Fail(fmt.Errorf("sync: %w", err))
 	}
+
 	now := c.o.Clock.Steady()
-	cost := now - begun + c.held
-	c.saturation.observe(now, c.plan.Bytes, cost)
-	if c.o.WAL.Growing() {
-		c.route.restart(now)
-	}
-	c.route.saturated = c.saturation.holds(now)
-	c.route.observeWidth(now, &c.plan, cost)
-	c.direct.Store(c.route.observe(now, c.plan.Bytes, cost) == viaSegments)
-	if c.plan.Bytes > 0 {
-		c.o.Priority.Committed(now - begun)
-		c.awaited.observe(now - begun)
-	}
+	c.observe(round{
+		end: now, took: now - begun, held: c.held, awaited: c.plan.Bytes, appended: c.o.Appended(),
+		synced: c.plan.files() > 0, logs: len(prepared) > 0, wal: c.plan.Logged > 0, segments: len(c.plan.Segments) > 0,
+	})
 	if c.plan.Journal {
 		c.points.unsyncedSince = time.Time{}
 	}
 	finish(prepared)
 	return nil
+}
+
+// observe gives the round to the meter, and to what steers by its time.
+func (c *Committer) observe(r round) {
+	c.metering.Lock()
+	c.meter.end(r)
+	narrow := c.meter.read(r.end).Narrow
+	c.metering.Unlock()
+
+	if r.awaited > 0 {
+		c.o.Priority.Committed(r.took)
+	}
+
+	if c.o.WAL.Growing() {
+		c.route.restart(r.end)
+	}
+	c.route.narrow = narrow
+	c.route.observeWidth(r.end, &c.plan, r.took+r.held)
+	c.direct.Store(c.route.observe(r.end, r.awaited, r.took+r.held) == viaSegments)
 }
 
 func (c *Committer) finish(synced []*Member) {
@@ -322,7 +339,10 @@ func (c *Committer) armTimer() {
 // PrefersSegments reports whether medium appends should bypass the write-ahead log for now.
 func (c *Committer) PrefersSegments() bool { return c.direct.Load() }
 
-// Syncs returns the number of rounds that synced anything, and their total time.
-func (c *Committer) Syncs() (rounds int64, took time.Duration) {
-	return c.syncer.rounds.Load(), time.Duration(c.syncer.nanos.Load())
+// Read returns what the rounds show of the disk. It never waits for the disk.
+func (c *Committer) Read() Reading {
+	c.metering.Lock()
+	defer c.metering.Unlock()
+
+	return c.meter.read(c.o.Clock.Steady())
 }

@@ -5,6 +5,9 @@
 //
 // A plan is synced with one write to the write-ahead log, an fdatasync for each other file, or one syncfs.
 //
+// One meter takes the time and size of each round. Health, the metrics, compression, the balancer, admission and the
+// detection of stalls all use its Reading.
+//
 // Invariants:
 //
 //	C1  Rounds do not overlap, and Finish is called only after the whole plan is durable.

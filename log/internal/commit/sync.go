@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/log/internal/tail"
@@ -61,8 +60,6 @@ type syncer struct {
 	penalty     int           // length of the last ban; 0 if the last syncfs was fast
 	logged      int           // write-ahead log entries since the last syncfs
 	streak      int           // files of consecutive rounds above MaxParallelFiles
-
-	rounds, nanos atomic.Int64
 }
 
 // sync makes the plan durable. It sets p.Journal if it synced the journal without being asked.
@@ -71,11 +68,6 @@ func (s *syncer) sync(p *Plan) error {
 	if n == 0 {
 		return nil
 	}
-	begun := s.o.Clock.Now()
-	defer func() {
-		s.rounds.Add(1)
-		s.nanos.Add(int64(s.o.Clock.Now().Sub(begun)))
-	}()
 	s.logged += p.Logged
 	if s.prefersSyncFS(n - p.diverted) {
 		if err := s.syncFS(p, n); !s.unsupported {

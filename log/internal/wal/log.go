@@ -78,15 +78,27 @@ type Stats struct {
 // Load describes all appends of the owner, whether the log has copied them or not.
 type Load struct {
 	Bytes int64
-	// Saturated means that the disk limits their rate.
+	// Saturated means that the disk has no capacity left.
 	Saturated bool
 	// DataDir and OwnDir are where they are written. OwnDir is empty if the log is within DataDir.
 	DataDir, OwnDir string
 	// Syncs are those that a client or a leader has waited for.
 	Syncs Syncs
+	// Rounds includes the background ones.
+	Rounds Rounds
 }
 
-// Syncs counts commit rounds.
+// Rounds counts the commit rounds that have synced anything.
+type Rounds struct {
+	Count int64
+	Time  time.Duration
+	// These count the rounds that have made appends durable, by their route.
+	ViaWAL, ViaSegments, ViaBoth int64
+	// CheckpointWait is the time in AwaitCheckpoint, which Time omits.
+	CheckpointWait time.Duration
+}
+
+// Syncs counts commit rounds. A slow one has taken long, and not because of its bytes.
 type Syncs struct {
 	Count, Slow int64
 	Time        time.Duration

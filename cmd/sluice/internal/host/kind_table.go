@@ -87,8 +87,11 @@ var sections = []struct {
 			Cause:  "A write or sync has waited for seconds.",
 			Remedy: "Check the device."},
 		{Name: "disk_slow", Severity: Warning, Readers: Public, Page: "operate/troubleshoot",
-			Cause:  "For half a minute, nine in ten syncs took 30 ms or more, or half of them on a saturated disk.",
+			Cause:  "For half a minute, nine in ten syncs took 30 ms or more, and not because of their size.",
 			Remedy: "Use a faster volume, or move other load off it. `sluice cluster latency` shows the effect."},
+		{Name: "cpu_throttled", Severity: Warning, Readers: Public, Page: "operate/troubleshoot",
+			Cause:  "For half a minute, the CPU limit of a node's container or service has stopped it in a third of the scheduler's periods.",
+			Remedy: "Raise or remove the limit."},
 		{Name: "writes_slowed", Severity: Warning, Readers: Administrators, HidesNames: true, Page: "operate/troubleshoot",
 			Cause: "For a quarter of the last 8 s, heavy writers have waited for the disk, for replication, or while a follower catches up. " +
 				"The problem names the heaviest clients, mirrors and topics.",

@@ -35,6 +35,8 @@ type Latency struct {
 	DiskSlow bool `json:"disk_slow"`
 	// Slowed is nil unless the broker has been holding back writes for the last seconds.
 	Slowed *Slowdown `json:"slowed,omitempty"`
+	// CPULimit is nil unless the broker warns of that limit.
+	CPULimit *CPULimit `json:"cpu_limit,omitempty"`
 }
 
 // RoundTrip is the network's round trip from a broker to another node.
@@ -67,8 +69,7 @@ type WriteSample struct {
 
 	Syncs, SlowSyncs int64
 	SyncTime         time.Duration
-	// Saturated means that the disk limits the rate of appends.
-	Saturated bool
+	CPU              CPUQuota
 }
 
 // WriteHistory derives the recent latency and the state of the disk from samples that are a few seconds apart.
@@ -99,16 +100,12 @@ func (h *WriteHistory) Record(now WriteSample) {
 
 // judgeDisk counts slow syncs instead of taking their mean. A stall or a lack of CPU makes some syncs very long, but leaves
 // others fast. Only a slow disk delays nearly all of them.
-//
-// Saturation alone is no evidence: a cloud volume with syncs of 3 ms is saturated from about 40 MB/s.
 func (h *WriteHistory) judgeDisk(before, now WriteSample) {
 	syncs, slow := now.Syncs-before.Syncs, now.SlowSyncs-before.SlowSyncs
-	nearlyAllSlow := 10*slow >= 9*syncs
-	overloaded := now.Saturated && 2*slow >= syncs
 
 	switch {
 	case syncs == 0 && now.At-h.slowAt < LatencyWindow: // A pause between writes is no evidence.
-	case syncs > 0 && (nearlyAllSlow || overloaded):
+	case syncs > 0 && 10*slow >= 9*syncs:
 		h.slowIntervals++
 		h.slowSyncs += syncs
 		h.slowAt = now.At
@@ -134,6 +131,7 @@ func (h *WriteHistory) Latency(now WriteSample) Latency {
 	}
 	l.DiskSyncMs = meanMs(now.SyncTime-first.SyncTime, l.DiskSyncs)
 	l.setRequests(first.Produce, now.Produce)
+	l.CPULimit = cpuLimitBetween(first, now)
 
 	for _, s := range h.samples {
 		if now.At-s.At >= slowdownWindow {
@@ -141,6 +139,9 @@ func (h *WriteHistory) Latency(now WriteSample) Latency {
 		}
 	}
 	l.Slowed = slowdownBetween(first, now)
+	if l.CPULimit != nil {
+		l.blameCPULimit(now.CPU.Period)
+	}
 	return l
 }
 

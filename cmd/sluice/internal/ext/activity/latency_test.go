@@ -7,10 +7,7 @@ import (
 )
 
 func TestSlowDiskNeedsSustainedEvidence(t *testing.T) {
-	type interval struct {
-		syncs, slow int64
-		saturated   bool
-	}
+	type interval struct{ syncs, slow int64 }
 	times := func(n int, i ...interval) []interval { return slices.Repeat(i, n) }
 	slow := interval{syncs: 70, slow: 70}
 	fast := interval{syncs: 70}
@@ -22,8 +19,7 @@ func TestSlowDiskNeedsSustainedEvidence(t *testing.T) {
 		want      bool
 	}{
 		"slow":                 {times(8, slow), true},
-		"saturated":            {times(8, interval{syncs: 100, slow: 60, saturated: true}), true},
-		"busy, but fast":       {times(100, interval{syncs: 1300, slow: 5, saturated: true}), false},
+		"busy, but fast":       {times(100, interval{syncs: 1300, slow: 5}), false},
 		"slow, rarely written": {times(20, idle, idle, single), true},
 		"briefly slow":         {times(7, slow), false},
 		"a few stalls":         {times(10, single), false},
@@ -31,7 +27,6 @@ func TestSlowDiskNeedsSustainedEvidence(t *testing.T) {
 		"recurring stalls":     {times(20, slow, slow, slow, fast), false},
 		"recovered":            {append(times(20, slow), fast), false},
 		"idle since":           {append(times(20, slow), times(8, idle)...), false},
-		"idle, once saturated": {times(20, interval{saturated: true}), false},
 	} {
 		var history WriteHistory
 		var now WriteSample
@@ -40,7 +35,6 @@ func TestSlowDiskNeedsSustainedEvidence(t *testing.T) {
 			now.At += 4 * time.Second
 			now.Syncs += i.syncs
 			now.SlowSyncs += i.slow
-			now.Saturated = i.saturated
 			history.Record(now)
 		}
 
@@ -70,5 +64,47 @@ func TestLatencyCoversOnlyTheWindow(t *testing.T) {
 	want := Latency{WindowMs: 30_000, Requests: 100, MeanMs: 10, P99Ms: 100, SyncMs: 4, ReplicasMs: 3, QuotaMs: 2, OtherMs: 1, DiskSyncs: 4, DiskSyncMs: 2.5}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestCPULimitIsNamedInsteadOfTheDisk(t *testing.T) {
+	const ms, period = time.Millisecond, 100 * time.Millisecond
+	for name, c := range map[string]struct {
+		intervals, throttled int64 // of 40 periods each
+		sync                 time.Duration
+		percent              int
+		diskSlow             bool
+		cause                string
+	}{
+		"half of the periods":          {intervals: 10, throttled: 20, sync: 60 * ms, percent: 50, cause: ByCPULimit},
+		"nearly all, on a fast disk":   {intervals: 10, throttled: 38, sync: ms, percent: 95, cause: ByCPULimit},
+		"beside a much slower disk":    {intervals: 10, throttled: 20, sync: 500 * ms, percent: 50, diskSlow: true, cause: ByDisk},
+		"lightly":                      {intervals: 10, throttled: 8, sync: ms, cause: ByDisk},
+		"lightly, on a slow disk":      {intervals: 10, throttled: 8, sync: 60 * ms, diskSlow: true, cause: ByDisk},
+		"only while the broker starts": {intervals: 4, throttled: 40, sync: ms, cause: ByDisk},
+	} {
+		var history WriteHistory
+		now := WriteSample{CPU: CPUQuota{Cores: 0.1, Period: period, Throttled: 1000}}
+		history.Record(now)
+		for range c.intervals {
+			now.At += 40 * period
+			now.CPU.Throttled += c.throttled
+			now.Slowed.Disk += 20 * period
+			now.Syncs += 8
+			now.SyncTime += 8 * c.sync
+			if c.sync > ms {
+				now.SlowSyncs += 8
+			}
+			history.Record(now)
+		}
+
+		got := history.Latency(now)
+		var percent int
+		if got.CPULimit != nil {
+			percent = got.CPULimit.Percent
+		}
+		if percent != c.percent || got.DiskSlow != c.diskSlow || got.Slowed.Cause != c.cause {
+			t.Errorf("%s: %d %% throttled, slowed by %s: %+v", name, percent, got.Slowed.Cause, got)
+		}
 	}
 }

@@ -25,6 +25,7 @@ const (
 	ByDisk        = "disk"
 	ByReplication = "replication"
 	ByCatchUp     = "catch_up"
+	ByCPULimit    = "cpu_limit"
 )
 
 // SlowedTimes is for how long some writer has waited for admission since a broker's start, by the cause.
