@@ -76,7 +76,7 @@ type meter struct {
 type window struct {
 	start time.Duration
 	rate  float64 // of all in the window before, in bytes per second
-	// awaited has the bytes that clients wait for. all has every append, and only the rounds that were long because of them.
+	// awaited has the bytes that clients wait for. all has every append, and is busy only in rounds that are long because of them.
 	awaited, all load
 }
 
@@ -87,9 +87,11 @@ type load struct {
 }
 
 // add counts the bytes as fast if they sync at twice the given rate.
-func (l *load) add(bytes int64, took time.Duration, rate float64) {
-	l.busy += took
+func (l *load) add(bytes int64, took time.Duration, rate float64, busy bool) {
 	l.bytes += bytes
+	if busy {
+		l.busy += took
+	}
 	if float64(bytes) > 2*rate*took.Seconds() {
 		l.fast += bytes
 	}
@@ -177,19 +179,18 @@ func (m *meter) measure(r round, bytes int64) {
 	}
 }
 
-// fillWindow leaves out of window.all the rounds that mostly wait for the fixed cost. Those follow each other without a
-// pause on any disk, and take more bytes at almost no cost. That cost is the cheapest sync's, and one of segments takes
-// several device writes in a row.
+// fillWindow does not count a disk as busy in a round that mostly waits for the fixed cost. Such rounds follow each other
+// without a pause on any disk. That cost is the cheapest sync's, and one of segments takes several device writes in a row.
 func (m *meter) fillWindow(r round, bytes int64) {
 	w := &m.window
 	took := r.took + r.held
 	if r.awaited >= largeRoundBytes {
-		w.awaited.add(r.awaited, took, narrowRate)
+		w.awaited.add(r.awaited, took, narrowRate, true)
 	}
 
 	cost := m.reading.SyncCost
-	if bytes >= largeRoundBytes && took-cost >= min(8*cost, slowSync) {
-		w.all.add(bytes, took, max(w.rate, narrowRate))
+	if bytes >= largeRoundBytes {
+		w.all.add(bytes, took, max(w.rate, narrowRate), took-cost >= min(8*cost, slowSync))
 	}
 
 	period := (r.end - w.start).Abs()
