@@ -25,6 +25,12 @@ func (b Batch) SetProducer(p Producer) {
 	b.seal()
 }
 
+// ClearTransactional takes the batch out of its transaction, so that it needs no marker, and recomputes the CRC.
+func (b Batch) ClearTransactional() {
+	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Attributes()&^transactionalBit))
+	b.seal()
+}
+
 // ExtendedTo returns a copy of the batch with an earlier base offset, as if compaction had removed its first records.
 // The records keep their offsets and timestamps, and the batch keeps its codec.
 func (b Batch) ExtendedTo(base kafkaproto.Offset) (Batch, error) {

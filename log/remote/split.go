@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -42,4 +43,56 @@ func AbortSplit(ctx context.Context, store bucket.Store, m *bucket.Manifest, nam
 		}
 	}
 	return &next, nil
+}
+
+// SettleCrossing replaces objects with copies in which the transactions that cross their end need no markers. A committed
+// batch leaves its transaction, and an aborted one loses its records. The copies have no key index.
+func SettleCrossing(
+	ctx context.Context, store bucket.Store, p bucket.Partition, objects []bucket.Object, crossing []bucket.Crossing, name func() bucket.Name,
+) error {
+	for n, o := range objects {
+		if !slices.ContainsFunc(crossing, func(c bucket.Crossing) bool { return c.First < o.Next }) {
+			continue
+		}
+
+		in, err := MergeInput(ctx, store, p, []bucket.Object{o})
+		if err != nil {
+			return err
+		}
+		if objects[n], err = PutObject(ctx, store, p, name(), in.settled(crossing)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (in Input) settled(crossing []bucket.Crossing) Input {
+	byProducer := make(map[kafkaproto.ProducerID]bucket.Crossing)
+	for _, c := range crossing {
+		byProducer[c.Producer] = c
+	}
+
+	in.Aborted = slices.DeleteFunc(in.Aborted, func(a segment.AbortedTxn) bool {
+		c, crosses := byProducer[a.ProducerID]
+		return crosses && a.LastOffset >= c.First
+	})
+
+	scan := in.Scan
+	in.Scan = func(visit func(batch.Batch) error) error {
+		return scan(func(b batch.Batch) error {
+			c, crosses := byProducer[b.ProducerID()]
+			if !crosses || !b.IsTransactional() || b.IsControl() || b.LastOffset() < c.First {
+				return visit(b)
+			}
+			if c.Committed {
+				b.ClearTransactional()
+				return visit(b)
+			}
+
+			empty := batch.Filler(b.BaseOffset(), int32(b.LastOffset()-b.BaseOffset()))
+			empty.SetLeaderEpoch(b.LeaderEpoch())
+			return visit(empty)
+		})
+	}
+	return in
 }

@@ -34,6 +34,44 @@ func (h holding) compactedIn(m *bucket.Manifest) bool {
 	return m.Objects[0].FirstWrittenMs >= h.timeMs && m.Objects[0].Base < h.end
 }
 
+// span is the offsets from base to before next.
+type span struct{ base, next kafkaproto.Offset }
+
+// extent is what a partition's objects can bring back.
+type extent struct {
+	start, end kafkaproto.Offset
+	holes      []span
+	// base is the manifest that supplies the first offsets, with only its first object.
+	base *bucket.Manifest
+}
+
+// lacks returns the offsets of a backup, and later ones, that do not come back. compacted is true if only a later
+// compaction has its offsets.
+func (e extent) lacks(h holding) (gone []span, compacted bool) {
+	if h.stated && h.first() < e.start {
+		gone = append(gone, span{base: h.first(), next: e.start})
+	}
+	for _, hole := range e.holes {
+		if hole.next > h.first() {
+			gone = append(gone, hole)
+		}
+	}
+	if e.end < h.end {
+		gone = append(gone, span{base: max(e.end, h.first()), next: h.end})
+	}
+	return gone, h.compactedIn(e.base)
+}
+
+// has reports whether all records of a backup come back.
+func (e extent) has(h holding) bool {
+	gone, compacted := e.lacks(h)
+	return !compacted && !slices.ContainsFunc(gone, func(s span) bool { return s.base < h.end })
+}
+
+func firstObjectOf(m *bucket.Manifest) *bucket.Manifest {
+	return &bucket.Manifest{Name: m.Name, State: m.State, Objects: slices.Clone(m.Objects[:min(len(m.Objects), 1)])}
+}
+
 // addEarlier gives a partition back the records that were deleted after the backup, as far as their objects exist (R15).
 // newest is the manifest that resolve has chosen.
 func (s *Service) addEarlier(ctx context.Context, found *stored, newest *bucket.Manifest, h holding) error {
@@ -42,11 +80,29 @@ func (s *Service) addEarlier(ctx context.Context, found *stored, newest *bucket.
 		return nil
 	}
 
+	j, err := s.join(ctx, found, newest, h)
+	if j == nil {
+		return err
+	}
+	_, found.compacted = j.extent().lacks(h)
+	if m := j.result(newest); m != nil {
+		rebuilt := found.rebuilt
+		found.use(m, 0)
+		found.missing = 0 // It has counted the patches.
+		found.rebuilt = rebuilt
+		found.patches = j.patches
+	}
+	return nil
+}
+
+// join returns the log from a backup's first offset to the end of the newest manifest, or nil if no manifest is older than
+// that one. It decides for a restore and for the list of backups.
+func (s *Service) join(ctx context.Context, found *stored, newest *bucket.Manifest, h holding) (*joiner, error) {
 	j := newJoiner(h.first(), found.lacks)
 	for _, name := range found.manifestsSince(newest.Partition, h.manifest) {
 		m, _, err := s.readManifest(ctx, newest.Partition, name)
 		if err != nil && !unreadable(err) {
-			return err
+			return nil, err
 		}
 		if err != nil || m.State == bucket.Off || m.End > newest.End {
 			continue
@@ -61,19 +117,11 @@ func (s *Service) addEarlier(ctx context.Context, found *stored, newest *bucket.
 		}
 	}
 	if !h.stated && (j.base == nil || newest.WrittenMs <= h.timeMs) {
-		return nil
+		return nil, nil
 	}
 
 	j.add(newest)
-	found.compacted = h.compactedIn(j.base)
-	if m := j.result(newest); m != nil {
-		rebuilt := found.rebuilt
-		found.use(m, 0)
-		found.missing = 0 // It has counted the patches.
-		found.rebuilt = rebuilt
-		found.patches = j.patches
-	}
-	return nil
+	return j, nil
 }
 
 // manifestsSince returns the manifests before the newest readable one, from that of a backup on. It leaves out those of
@@ -109,7 +157,7 @@ func (p *planner) noteDeleted(found contents) {
 				gone = append(gone, offsetRange(u.first(), u.end))
 			}
 			for _, patch := range s.patches {
-				if patch.source == nil {
+				if patch.isHole() {
 					gone = append(gone, offsetRange(patch.base, patch.next))
 				}
 			}

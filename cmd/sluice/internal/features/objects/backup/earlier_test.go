@@ -121,8 +121,8 @@ func (l *leaderModel) sweep(m bucket.Manifest) {
 	}
 }
 
-// restore returns the log start and the records with which the partition continues.
-func (l *leaderModel) restore(s *Service, h holding) (start kafkaproto.Offset, offsets []kafkaproto.Offset) {
+// restoredManifest returns the manifest with which the partition continues.
+func (l *leaderModel) restoredManifest(s *Service, h holding) *bucket.Manifest {
 	ctx, p := l.t.Context(), l.head.Partition
 	all, err := s.listUnder(ctx, topicsPrefix)
 	l.must(err)
@@ -140,9 +140,14 @@ func (l *leaderModel) restore(s *Service, h holding) (start kafkaproto.Offset, o
 	if m.End != l.head.End || m.LogStart != found.logStart || m.State != l.head.State {
 		l.t.Fatalf("the seed is %+v, the plan starts at %d, and the newest manifest is %+v", m, found.logStart, l.head)
 	}
+	return m
+}
 
+// restore returns the log start and the records with which the partition continues.
+func (l *leaderModel) restore(s *Service, h holding) (start kafkaproto.Offset, offsets []kafkaproto.Offset) {
+	m := l.restoredManifest(s, h)
 	for _, o := range m.Objects {
-		l.must(remote.ScanObject(ctx, l.store, p, o, func(b batch.Batch) error {
+		l.must(remote.ScanObject(l.t.Context(), l.store, m.Partition, o, func(b batch.Batch) error {
 			if b.Count() > 0 {
 				offsets = append(offsets, b.BaseOffset())
 			}
@@ -171,7 +176,7 @@ func TestEarlierBackupBringsBackWhatExists(t *testing.T) {
 
 			s := &Service{o: Options{Env: host.Env{Clock: clock.System}, Bucket: ownedBucket{l.store}}}
 			h := holding{upload: upload{manifest: stated.Name, start: stated.LogStart, end: stated.End}, timeMs: stated.WrittenMs, stated: true}
-			remains, err := s.readRemains(t.Context())
+			remains, err := s.readRemains(t.Context(), topicsPrefix)
 			l.must(err)
 			if seed%5 == 0 && oldest <= chosen { // a backup below feature level 8
 				h = holding{timeMs: stated.WrittenMs}

@@ -18,6 +18,8 @@ type joiner struct {
 	base    *bucket.Manifest
 	log     bucket.Manifest
 	patches []patch
+	// previous are the objects of the last manifest that log covers.
+	previous []bucket.Object
 }
 
 func newJoiner(floor kafkaproto.Offset, lacks func(bucket.Object) bool) *joiner {
@@ -32,6 +34,9 @@ func (j *joiner) add(m *bucket.Manifest) {
 		return
 	}
 
+	if m.End == j.log.End {
+		j.previous = m.Objects
+	}
 	tail := m.Objects[endingAfter(m.Objects, j.log.End):]
 	if m.End <= j.log.End || slices.ContainsFunc(tail, j.lacks) {
 		return
@@ -42,14 +47,19 @@ func (j *joiner) add(m *bucket.Manifest) {
 	}
 
 	// A stale backup lets the cleaner remove the marker of a crossing transaction, which would then never end.
-	overlaps := len(m.Objects) > 0 && m.Objects[0].Base < j.log.End
-	renewed := m.State != bucket.Tiered && overlaps && j.indexOf(m.Objects[endingAfter(m.Objects, j.log.LogStart)]) < 0
+	compacted := m.State != bucket.Tiered || j.log.State != bucket.Tiered
 	markersFit := from <= j.log.End || kafkaproto.Offset(len(j.log.Crossing)) <= from-j.log.End
-	if (renewed && len(j.log.Crossing) > 0) || !markersFit {
-		j.restart(m, objects, start)
-		return
+	if len(j.log.Crossing) > 0 && ((compacted && !j.continuesIn(m)) || !markersFit) {
+		j.patches = append(j.patches, patch{base: j.log.End, next: j.log.End, crossing: j.log.Crossing})
+		j.log.Crossing = nil
 	}
 	j.extend(m, tail, from)
+	j.previous = m.Objects
+}
+
+// continuesIn reports whether a manifest has only appended to the previous one, merged its objects or expired some.
+func (j *joiner) continuesIn(m *bucket.Manifest) bool {
+	return len(m.Objects) > 0 && indexIn(j.previous, m.Objects[0]) >= 0
 }
 
 // extend appends the objects of m that end after the log. They begin at from.
@@ -64,7 +74,7 @@ func (j *joiner) extend(m *bucket.Manifest, tail []bucket.Object, from kafkaprot
 		j.addPatch(hole)
 	case from < log.End && j.indexOf(tail[0]) >= 0:
 		log.Objects = log.Objects[:j.indexOf(tail[0])]
-		j.patches = slices.DeleteFunc(j.patches, func(p patch) bool { return p.base >= from })
+		j.patches = slices.DeleteFunc(j.patches, func(p patch) bool { return p.next > from })
 	case from < log.End:
 		j.addPatch(patch{base: log.End, next: tail[0].Next, source: &tail[0]})
 		tail = tail[1:]
@@ -93,6 +103,7 @@ func (j *joiner) addPatch(p patch) {
 func (j *joiner) restart(m *bucket.Manifest, objects []bucket.Object, start kafkaproto.Offset) {
 	j.base = m
 	j.patches = nil
+	j.previous = m.Objects
 	j.log = *m
 	j.log.LogStart = start
 	j.log.Objects = slices.Clone(objects)
@@ -100,8 +111,10 @@ func (j *joiner) restart(m *bucket.Manifest, objects []bucket.Object, start kafk
 }
 
 // indexOf returns the place in the log of an object, or of the first one that was merged into it, or -1.
-func (j *joiner) indexOf(o bucket.Object) int {
-	return slices.IndexFunc(j.log.Objects, func(own bucket.Object) bool {
+func (j *joiner) indexOf(o bucket.Object) int { return indexIn(j.log.Objects, o) }
+
+func indexIn(objects []bucket.Object, o bucket.Object) int {
+	return slices.IndexFunc(objects, func(own bucket.Object) bool {
 		return own.Base == o.Base && own.FirstWrittenMs == o.FirstWrittenMs
 	})
 }
@@ -136,6 +149,17 @@ func (j *joiner) result(newest *bucket.Manifest) *bucket.Manifest {
 		m.State = newest.State
 	}
 	return &m
+}
+
+// extent returns the offsets that the log has.
+func (j *joiner) extent() extent {
+	e := extent{start: j.log.LogStart, end: j.log.End, base: firstObjectOf(j.base)}
+	for _, p := range j.patches {
+		if p.isHole() {
+			e.holes = append(e.holes, span{base: p.base, next: p.next})
+		}
+	}
+	return e
 }
 
 // existing returns the last objects of a manifest that exist and end after floor, and the first wanted offset in them.

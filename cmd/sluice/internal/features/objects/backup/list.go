@@ -95,7 +95,7 @@ func (s *Service) lastUntil(ctx context.Context, backups catalog, timeMs int64) 
 
 // describe returns the state of each backup, oldest first.
 func (s *Service) describe(ctx context.Context, backups catalog) ([]restore.Listed, error) {
-	remains, err := s.readRemains(ctx)
+	remains, err := s.readRemains(ctx, topicsPrefix)
 	if err != nil {
 		return nil, err
 	}
@@ -128,19 +128,16 @@ func (s *Service) describe(ctx context.Context, backups catalog) ([]restore.List
 
 // remainder is what the objects of a partition can still bring back.
 type remainder struct {
-	start, end kafkaproto.Offset
-	// oldest is the first manifest whose objects all exist. Both have only their first object.
-	oldest, newest *bucket.Manifest
+	extent
+	// newest is the last manifest whose objects all exist, with only its first object. It is nil if there is none.
+	newest *bucket.Manifest
 }
 
-func (r *remainder) has(h holding) bool {
-	return r != nil && r.oldest != nil && r.start <= h.first() && r.end >= h.end && !h.compactedIn(r.oldest)
-}
+func (r *remainder) has(h holding) bool { return r != nil && r.newest != nil && r.extent.has(h) }
 
-// readRemains reads about two manifests of each partition. A leader deletes old manifests together with their objects,
-// so the oldest one names all deleted records that the bucket still has.
-func (s *Service) readRemains(ctx context.Context) (map[bucket.Partition]*remainder, error) {
-	found, err := s.listUnder(ctx, topicsPrefix)
+// readRemains returns the remainder of each partition under a prefix.
+func (s *Service) readRemains(ctx context.Context, prefix string) (map[bucket.Partition]*remainder, error) {
+	found, err := s.listUnder(ctx, prefix)
 	if err != nil {
 		return nil, err
 	}
@@ -155,23 +152,35 @@ func (s *Service) readRemains(ctx context.Context) (map[bucket.Partition]*remain
 	}
 
 	return remains, inParallel(ctx, manifestWorkers, tasks, func(p bucket.Partition) (err error) {
-		r, objects := remains[p], found[p.Topic][p.Index]
-		names := objects.currentManifests(p)
-		if r.oldest, err = s.firstComplete(ctx, p, objects, names); r.oldest == nil {
-			return err
-		}
-		slices.Reverse(names)
-		if r.newest, err = s.firstComplete(ctx, p, objects, names); r.newest == nil {
-			r.oldest = nil
-			return err
-		}
-		r.start = r.oldest.Pointer(0).Start
-		r.end = r.newest.End
-		return nil
+		*remains[p], err = s.readRemainder(ctx, p, found[p.Topic][p.Index])
+		return err
 	})
 }
 
-// firstComplete returns the first of some manifests whose objects all exist, with only the first of those, or nil.
+// readRemainder joins a partition's manifests as the restore of its oldest backup would. A leader deletes old manifests
+// together with their objects, so the oldest one names all deleted records that the bucket still has.
+func (s *Service) readRemainder(ctx context.Context, p bucket.Partition, found *stored) (remainder, error) {
+	names := found.currentManifests(p)
+	oldest, err := s.firstComplete(ctx, p, found, names)
+	if oldest == nil {
+		return remainder{}, err
+	}
+	slices.Reverse(names)
+	newest, err := s.firstComplete(ctx, p, found, names)
+	if newest == nil {
+		return remainder{}, err
+	}
+
+	found.readable = newest.Name
+	all := upload{manifest: oldest.Name, start: oldest.Pointer(0).Start, end: oldest.End}
+	j, err := s.join(ctx, found, newest, holding{upload: all, stated: true})
+	if err != nil {
+		return remainder{}, err
+	}
+	return remainder{extent: j.extent(), newest: firstObjectOf(newest)}, nil
+}
+
+// firstComplete returns the first of some manifests whose objects all exist, or nil.
 func (s *Service) firstComplete(ctx context.Context, p bucket.Partition, found *stored, names []bucket.Name) (*bucket.Manifest, error) {
 	for _, name := range names {
 		m, _, err := s.readManifest(ctx, p, name)
@@ -179,7 +188,6 @@ func (s *Service) firstComplete(ctx context.Context, p bucket.Partition, found *
 			return nil, err
 		}
 		if err == nil && m.State != bucket.Off && found.holes(m) == 0 {
-			m.Objects = slices.Clone(m.Objects[:min(len(m.Objects), 1)])
 			return m, nil
 		}
 	}

@@ -14,6 +14,7 @@ import (
 )
 
 // patch is an object that a restore writes where two manifests do not adjoin. It covers the offsets from base to before next.
+// If those are equal, it instead rewrites the earlier objects so that the crossing transactions need no markers.
 type patch struct {
 	base, next kafkaproto.Offset
 	// source has those records, and earlier ones. It is nil if they were deleted before their upload.
@@ -24,12 +25,22 @@ type patch struct {
 	epoch    kafkaproto.LeaderEpoch
 }
 
+// isHole reports whether the patch stands for records that no object has.
+func (p patch) isHole() bool { return p.source == nil && p.base < p.next }
+
 // writePatches returns a copy of a manifest in which the entries of the patches have objects.
 func writePatches(ctx context.Context, store bucket.Store, m *bucket.Manifest, patches []patch, name func() bucket.Name) (*bucket.Manifest, error) {
 	next := *m
 	next.Objects = slices.Clone(m.Objects)
 	for _, p := range patches {
 		at := endingAfter(next.Objects, p.base)
+		if p.base == p.next {
+			if err := remote.SettleCrossing(ctx, store, m.Partition, next.Objects[:at], p.crossing, name); err != nil {
+				return nil, err
+			}
+			continue
+		}
+
 		in, err := p.input(ctx, store, m, next.Objects[at-1])
 		if err != nil {
 			return nil, err
