@@ -88,6 +88,8 @@ type Broker struct {
 	Report func(context.Context, kafkaproto.NodeID) (ext.NodeReport, error)
 	// Obstacles returns this broker's and the dedicated controllers' reasons against a rolling restart. It may be nil.
 	Obstacles func(context.Context) []string
+	// Unready names the checks of /readyz that fail. It asks no other node, and may be nil.
+	Unready func() []string
 	// Latency returns the recent produce latency. It may be nil.
 	Latency func() samples.Latency
 	// RoundTrips returns the measured round trips to other nodes. It may be nil.

@@ -233,6 +233,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	n.prepared = &preparedWatch{clock: n.o.Machine.clock(), log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
 	n.broker.Health, n.broker.Obstacles = health{n}, n.obstacles
+	n.broker.Unready = n.unready
 	n.writes.n = n
 	n.broker.Latency = n.writes.latency
 	n.broker.RoundTrips = n.roundTrips

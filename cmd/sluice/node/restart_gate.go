@@ -32,12 +32,17 @@ func (n *Node) ownState() (problems []host.Problem, unready []string) {
 	} else if n.controller.Image().Restoring() {
 		problems = append(problems, restoreRunning)
 	}
+	return problems, n.unready()
+}
+
+// unready names the checks of /readyz that fail, without a request to another node.
+func (n *Node) unready() (unready []string) {
 	for _, c := range n.readiness(func() string { return "catching up" }).Checks {
 		if c.Problem != "" { // Its text can name a topic.
 			unready = append(unready, c.Name)
 		}
 	}
-	return problems, unready
+	return unready
 }
 
 // noteCatchUp lets ownState know that the replicas have caught up, even if nobody asks for /readyz.

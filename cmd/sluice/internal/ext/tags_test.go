@@ -67,6 +67,8 @@ func TestGoldenTags(t *testing.T) {
 	checkBytes(t, Obstacles, []string{"a"}, `5264:`, `5264:["a"]`)
 	checkBytes(t, Latency, LatencyReport{Denied: true}, `5347:`, `5347:{"latency":{"window_ms":0,"requests":0,"mean_ms":0,"p99_ms":0,"sync_ms":0,`+
 		`"replicas_ms":0,"quota_ms":0,"other_ms":0,"disk_syncs":0,"disk_sync_ms":0,"disk_slow":false},"denied":true}`)
+	checkBytes(t, Self, SelfReport{Node: 1, Advertised: "a:1", Client: "b:2", Unready: []string{"c"}},
+		`5399:`, `5399:{"node":1,"advertised":"a:1","client":"b:2","unready":["c"]}`)
 	checkBytes(t, Clamped, "5", `5360:`, `5360:5`)
 	checkBytes(t, Brief, 7, `5265:`, `5265:7`)
 	checkBytes(t, Decisions, DecisionList{Denied: true, Decisions: []activity.Decision{{
