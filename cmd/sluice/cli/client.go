@@ -40,6 +40,7 @@ type client struct {
 	// connectOpts are the options that only reach the cluster.
 	connectOpts []kgo.Opt
 	timeout     time.Duration
+	reached     int // the index of the seed that accepted the first connection
 	warn        func(text string)
 	// spares are closed with the client. They are nil near the cluster, and after a successor has taken them over.
 	spares *spare.Pool
@@ -54,6 +55,7 @@ type dialer struct {
 	silence silence
 	members members
 	spares  *spare.Pool // nil near the cluster
+	own     *shortcut   // nil outside a container
 	// rejections has the reasons for which brokers have rejected records.
 	rejections records.Rejections
 	// lost is told of connections that fail, when it is set.
@@ -75,6 +77,9 @@ func (e *env) seeds(props properties) []string {
 	given := e.bootstrap
 	if len(given) == 0 {
 		given = props.list("bootstrap.servers")
+	}
+	if len(given) == 0 {
+		given = e.containerSeeds(props)
 	}
 	if len(given) == 0 {
 		given = append([]string{"localhost"}, e.localSeeds()...)
@@ -121,6 +126,8 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.own = e.newShortcut(conn)
+	d.own.note(conn)
 
 	self := spare.Client{ID: props.get("client.id", "sluice"), Software: "sluice", Version: softwareVersion(version())}
 	if roundtrip.Far(ctx) {
@@ -139,11 +146,12 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 		base = append(base, kgo.WithLogger(kgo.BasicLogger(logLineWriter{e.stderr}, kgo.LogLevelInfo, nil)))
 	}
 
-	first := &client{dialer: d, timeout: e.timeout, spares: d.spares, warn: e.serialWarnings()}
+	first := &client{dialer: d, timeout: e.timeout, reached: reached, spares: d.spares, warn: e.serialWarnings()}
 	defer func() { first.spares.Close() }()
 	if first.connectOpts, err = e.logIn(ctx, base, mechanisms); err != nil {
 		return nil, err
 	}
+	d.own.learn(ctx, first, e.silenceLimit())
 	c, err := first.successor(opts...)
 	if err == nil && d.spares != nil {
 		d.spares.Discover(c.SeedBrokers()[reached])
@@ -270,8 +278,11 @@ func (d *dialer) openTimed(caller context.Context, addr string) (net.Conn, time.
 		}
 	}()
 	began := time.Now()
-	conn, err := network.Dial(ctx, d.network, net.Dialer{}, addr)
+	conn, err := network.Dial(ctx, d.network, net.Dialer{}, d.own.route(addr))
 	took := time.Since(began)
+	if err == nil {
+		d.own.note(conn)
+	}
 	if err != nil || d.tls == nil {
 		return conn, took, err
 	}
@@ -345,11 +356,14 @@ func closedEarly(c *client, err error) error {
 	if c.dialer.tls != nil {
 		hint = "the listener may require a client certificate, or may not use TLS"
 	}
-	return failf(exitUnreachable, "%s closed the connection immediately; %s%s",
-		strings.Join(c.dialer.seeds, ","), hint, orProxyHeader)
+	return failf(exitUnreachable, "%s closed the connection immediately; %sor %s%s",
+		strings.Join(c.dialer.seeds, ","), notListeningYet, hint, orProxyHeader)
 }
 
-// orProxyHeader is the other cause of a connection that a broker closes without a response. A client cannot tell them apart.
+// notListeningYet is the usual cause on a port that a container publishes: Docker's proxy accepts a connection, and then closes it.
+const notListeningYet = "behind a published port or a proxy, the broker may not be listening yet; "
+
+// orProxyHeader is another cause of a connection that a broker closes without a response. A client cannot tell them apart.
 const orProxyHeader = "; or a load balancer may send a PROXY header, which Sluice does not support; the broker's log names the cause"
 
 // why is the cause of a connection that failed, in a few words.
@@ -363,7 +377,8 @@ func why(err error) string {
 	case errors.As(err, &dns):
 		return "no such host"
 	case errors.Is(err, io.EOF), errors.Is(err, errHandshake) && errors.Is(err, syscall.ECONNRESET):
-		return "the connection was closed; if the listener does not use TLS, remove security.protocol=SSL or --tls-ca" + orProxyHeader
+		return "the connection was closed; " + notListeningYet +
+			"if the listener does not use TLS, remove security.protocol=SSL or --tls-ca" + orProxyHeader
 	case errors.As(err, &record):
 		return "the listener does not use TLS; remove security.protocol=SSL or --tls-ca"
 	case errors.As(err, &verify) && errors.As(err, new(x509.HostnameError)):

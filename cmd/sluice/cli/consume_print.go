@@ -31,6 +31,9 @@ func newPrinter(e *env, o *consumeFlags) (*printer, error) {
 	case formLines:
 	default:
 		p.format, err = newFormatter(o.format, o.null, isTerminal(e.stdout))
+		if err == nil && e.records.Format != nil {
+			p.format.steps = append(p.format.steps[:0], e.records.Format)
+		}
 		return p, err
 	}
 	return p, nil

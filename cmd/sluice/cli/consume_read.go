@@ -128,6 +128,7 @@ func (r *reader) run(e *env, c *client, p *printer) error {
 
 func (r *reader) poll(e *env, c *client, p *printer) error {
 	last, seen := time.Now(), r.fetches.n.Load()
+	lastRecord := last
 	for !r.finished() {
 		r.o.discovery.poll(e.ctx, c)
 		ctx, cancel := context.WithTimeout(e.ctx, 250*time.Millisecond)
@@ -139,6 +140,11 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 		n, err := r.take(c, p, got)
 		if err := errors.Join(err, p.flush()); err != nil {
 			return err
+		}
+		if n > 0 {
+			lastRecord = time.Now()
+		} else if e.records.Idle > 0 && time.Since(lastRecord) >= e.records.Idle {
+			return nil
 		}
 		if n > 0 || r.failures.last.After(last) { // a topic that was deleted and created again would seem to have ended
 			last, seen = time.Now(), r.fetches.n.Load()

@@ -25,7 +25,7 @@ func (e *env) groupDeleteOffsetsCommand() *cobra.Command {
 			if len(topics) == 0 {
 				return usagef("--topic is required; to delete the group and all its offsets, run: sluice group delete %s", shellArg(args[0]))
 			}
-			selected, err := parseSelection(topics)
+			selected, err := groups.ParseSelection(topics)
 			if err != nil {
 				return err
 			}

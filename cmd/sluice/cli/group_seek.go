@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -70,7 +69,7 @@ A share group also forgets its acknowledgements and delivery counts in the parti
 
 func (o groupSeek) request(e *env, group string, shift bool) (s groups.Seek, err error) {
 	s = groups.Seek{Group: group, Share: o.share, ToGroup: o.toGroup}
-	if s.Topics, err = parseSelection(o.topics); err != nil {
+	if s.Topics, err = groups.ParseSelection(o.topics); err != nil {
 		return s, err
 	}
 	switch copies := o.toGroup != "" || o.toFile != ""; {
@@ -125,26 +124,6 @@ func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, seek groups
 		e.say("reset offsets of group %s on %s", seek.Group, count(int64(len(plan.Moves)), "partition"))
 	}
 	return nil
-}
-
-// parseSelection parses the values of --topic: NAME or NAME:0,1.
-func parseSelection(args []string) (groups.Selection, error) {
-	selected := groups.Selection{}
-	for _, a := range args {
-		name, list, some := strings.Cut(a, ":")
-		numbers := selected[name]
-		if some {
-			for p := range strings.SplitSeq(list, ",") {
-				n, err := strconv.ParseInt(strings.TrimSpace(p), 10, 32)
-				if err != nil || n < 0 {
-					return nil, usagef("--topic %q: invalid partition %q", a, p)
-				}
-				numbers = append(numbers, int32(n))
-			}
-		}
-		selected[name] = numbers
-	}
-	return selected, nil
 }
 
 func seekListing() listing[groups.Move] {

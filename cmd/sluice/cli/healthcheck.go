@@ -2,27 +2,32 @@ package cli
 
 import (
 	"context"
-	"net"
-	"strconv"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
-	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 // healthBound is how long a healthy broker may take to answer, unless --timeout says otherwise.
 const healthBound = 3 * time.Second
 
 func (e *env) healthcheckCommand() *cobra.Command {
+	var ready bool
 	cmd := &cobra.Command{
 		Use:   "healthcheck",
 		Short: "Check that a broker responds (exit code 0 if it does, otherwise 1)",
 		Long: `For container health checks: HEALTHCHECK CMD ["sluice", "healthcheck"]. Without -b or --command-config, the
-command connects to the first plaintext listener in KAFKA_LISTENERS, if set. The default timeout here is 3 s.`,
+command connects to the first plaintext listener in KAFKA_LISTENERS or, in a container, in the broker's file.
+A broker that has lost its cluster still responds; --ready fails for it. The default timeout here is 3 s.`,
 		Example: `  sluice healthcheck
+  sluice healthcheck --ready
   sluice healthcheck -b localhost:19092 --timeout 1s
   until sluice healthcheck -q 2>/dev/null; do sleep 0.1; done`,
 		Args:        cobra.NoArgs,
@@ -31,60 +36,81 @@ command connects to the first plaintext listener in KAFKA_LISTENERS, if set. The
 			if !cmd.Flags().Changed("timeout") {
 				e.timeout = healthBound
 			}
-			controller := false
+			check := e.checkBroker
 			if p, _ := e.clientProperties(); len(e.bootstrap) == 0 && p.name == "" {
-				e.bootstrap, controller = e.ownListener()
+				var controller bool
+				if e.bootstrap, controller = e.ownListener(); controller {
+					check = e.checkController
+				}
 			}
-			err := e.admin(func(ctx context.Context, c *client) error {
-				if controller { // It serves no Metadata, and responds only once it is registered.
-					_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.SeedBrokers()[0])
-					if err == nil {
-						e.say("healthy: dedicated controller")
-					}
-					return err
-				}
-				m, err := c.adm.BrokerMetadata(ctx)
-				if err != nil {
-					return err
-				}
-				if len(m.Brokers) == 0 {
-					return failf(exitFailed, "the broker is still starting: its metadata lists no brokers")
-				}
-				e.say("healthy: %s of cluster %s", count(int64(len(m.Brokers)), "broker"), m.Cluster)
-				return nil
-			})
+			err := e.admin(func(ctx context.Context, c *client) error { return check(ctx, c, ready) })
 			if err != nil && e.ctx.Err() == nil {
 				return &exitError{exitFailed, err}
 			}
 			return err
 		},
 	}
+	cmd.Flags().BoolVar(&ready, "ready", false, "also require that the broker serves clients, as /readyz does")
 	return cmd
 }
 
-// ownListener is the address of the broker that the same environment configures: the first
-// plaintext listener, or that of a dedicated controller. nil when the environment does not say.
-func (e *env) ownListener() (addrs []string, controller bool) {
-	loaded, _ := e.brokerConfig([]config.Layer{{Name: startup.Environment, Values: config.FromEnv(e.environ)}}, "")
-	static := loaded.Static
-	if static == nil {
-		return nil, false
+// checkController sends no Metadata, which a dedicated controller does not serve. It responds only once it is registered.
+func (e *env) checkController(ctx context.Context, c *client, ready bool) error {
+	if _, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.SeedBrokers()[0]); err != nil {
+		return err
 	}
-	if _, _, set := static.Lookup("listeners"); !set {
-		return nil, false
-	}
-	listeners := config.NewResolver(static).Broker().Listeners
-	if l, ok := static.ControllerListener(); ok && static.IsDedicatedController() {
-		listeners, controller = []config.Listener{l}, true
-	}
-	for _, l := range listeners {
-		if l.Protocol == "PLAINTEXT" {
-			host := l.Host
-			if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-				host = "localhost"
-			}
-			return []string{net.JoinHostPort(host, strconv.Itoa(int(l.Port)))}, controller
+
+	if ready {
+		self, _, err := c.askSelf(ctx)
+		if err != nil {
+			return err
+		}
+		if len(self.Unready) > 0 {
+			return notReady(self)
 		}
 	}
-	return nil, false
+	e.say("healthy: dedicated controller")
+	return nil
+}
+
+func (e *env) checkBroker(ctx context.Context, c *client, ready bool) error {
+	var m kadm.Metadata
+	var self ext.SelfReport
+	var err, selfErr error
+	roundtrip.Together(
+		func() { m, err = c.adm.BrokerMetadata(ctx) },
+		func() {
+			brief, cancel := service.Optional(ctx)
+			defer cancel()
+			if ready {
+				brief = ctx
+			}
+			self, _, selfErr = c.askSelf(brief)
+		},
+	)
+
+	// Without a controller, a broker keeps listing the brokers that it knew last.
+	stale := m.Controller < 0 || slices.Contains(self.Unready, "metadata")
+	switch {
+	case err != nil:
+		return err
+	case len(m.Brokers) == 0:
+		return failf(exitFailed, "the broker is still starting: its metadata lists no brokers")
+	case ready && selfErr != nil:
+		return selfErr
+	case ready && len(self.Unready) > 0:
+		return notReady(self)
+	case ready && stale:
+		return failf(exitFailed, "the broker is not ready: %s", noControllerAdvice)
+	case stale:
+		e.say("a broker of cluster %s responds, but %s", m.Cluster, noControllerAdvice)
+	default:
+		e.say("healthy: %s of cluster %s", count(int64(len(m.Brokers)), "broker"), m.Cluster)
+	}
+	return nil
+}
+
+func notReady(self ext.SelfReport) error {
+	return failf(exitFailed, `node %d is not ready (failed checks: %s); see "sluice cluster health", or its /readyz`,
+		self.Node, strings.Join(self.Unready, ", "))
 }

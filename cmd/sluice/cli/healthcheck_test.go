@@ -2,7 +2,9 @@ package cli
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"time"
 )
 
 func TestHealthcheck(t *testing.T) {
@@ -15,6 +17,29 @@ func TestHealthcheck(t *testing.T) {
 		// Container engines know 0 and 1 alone.
 		if r := f.run("", "healthcheck", "-b", "127.0.0.1:1"); r.code != 1 {
 			t.Errorf("no broker: exit %d, want 1", r.code)
+		}
+	})
+}
+
+// TestHealthcheckWithoutMajority asks the last of three brokers, which responds but can neither write nor read.
+func TestHealthcheckWithoutMajority(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		last := c.names[2][1]
+		c.ok("", "cluster", "wait", "--healthy")
+		if r := c.run("", "healthcheck", "--ready", "-b", last); r.code != 0 || !strings.HasPrefix(r.errOut, "healthy: 3 brokers") {
+			t.Errorf("with all brokers: exit %d, %q", r.code, r.errOut)
+		}
+
+		c.killBroker(1)
+		c.killBroker(2)
+		time.Sleep(15 * time.Second)
+		if r := c.run("", "healthcheck", "--ready", "-b", last); r.code != 1 || !strings.Contains(r.errOut, "not ready (failed checks: ") {
+			t.Errorf("--ready: exit %d, %q", r.code, r.errOut)
+		}
+		r := c.run("", "healthcheck", "-b", last)
+		if r.code != 0 || !strings.Contains(r.errOut, "no active controller") || strings.Contains(r.errOut, "brokers") {
+			t.Errorf("plain check: exit %d, %q", r.code, r.errOut)
 		}
 	})
 }

@@ -27,6 +27,8 @@ type fixture struct {
 	// asked, and now when it is set, replace what the environment of a verb says.
 	asked bool
 	now   func() time.Time
+	// container is the root directory of the container that the commands seem to run in.
+	container string
 }
 
 // start runs a broker on a free loopback port, with its data in a directory of the test.
@@ -117,9 +119,8 @@ func (f *fixture) start(ctx context.Context, in io.Reader, out, errOut io.Writer
 	if f.now != nil {
 		e.now = f.now
 	}
-	root := e.root()
-	root.SetArgs(args)
-	return e.exit(root.Execute())
+	e.testContainer = f.container
+	return e.execute(args)
 }
 
 // running is a command line that goes on.

@@ -140,11 +140,7 @@ func (e *env) produce(o produceFlags, args []string) error {
 	} else if !strings.Contains(o.format, "%t") {
 		return usagef("specify a topic, or read it from the input with %%t in -f")
 	}
-	in, err := e.textInput(&o)
-	if err != nil {
-		return err
-	}
-	next, err := o.source(in)
+	next, err := e.recordSource(&o)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// recordSource returns the function that reads the next record of standard input.
+func (e *env) recordSource(o *produceFlags) (func() (*kgo.Record, error), error) {
+	if e.records.Parse != nil {
+		return e.records.Parse(e.stdin), nil
+	}
+
+	in, err := e.textInput(o)
+	if err != nil {
+		return nil, err
+	}
+	return o.source(in)
+}
+
 // source gives the function that reads the next record of the input; io.EOF ends it.
 func (o *produceFlags) source(in io.Reader) (func() (*kgo.Record, error), error) {
 	headers, err := o.headerList()

@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kafkatools"
 )
 
 // env is what a verb may touch of the process, so that tests can give their own.
@@ -28,6 +30,10 @@ type env struct {
 	asked bool
 	// surroundings are zero unless the command shares its process.
 	surroundings Surroundings
+	// testContainer, in a test, is the root directory of a container that the command seems to run in.
+	testContainer string
+	// records are set by Kafka's console producer and consumer.
+	records kafkatools.Records
 
 	globals
 }

@@ -25,7 +25,5 @@ type Surroundings struct {
 // Run is Main with these surroundings. The end of ctx replaces SIGTERM.
 func (s Surroundings) Run(ctx context.Context, args, environ []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	e := &env{ctx: roundtrip.Measuring(ctx), environ: environ, stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, surroundings: s}
-	root := e.root()
-	root.SetArgs(args)
-	return e.exit(root.Execute())
+	return e.execute(args)
 }

@@ -155,22 +155,29 @@ func SetPassword(ctx context.Context, c *service.Client, change PasswordChange) 
 		user = users[0]
 	}
 	for _, credential := range user.Credentials {
-		next := meta.ScramCredential{Iterations: cmp.Or(change.Iterations, credential.Iterations), Salt: authn.NewSalt()}
-		var known bool
-		if next.Mechanism, known = authn.ScramMechanism(credential.Mechanism); !known {
-			return user, fmt.Errorf("user %q has a credential of an unknown mechanism", name)
-		}
-		salted, err := authn.SaltPassword(next, change.Password)
-		if err != nil {
-			return user, err
-		}
-		req := kmsg.NewAlterUserSCRAMCredentialsRequest()
-		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
-			Name: name, Mechanism: int8(next.Mechanism), Iterations: next.Iterations, Salt: next.Salt, SaltedPassword: salted,
-		}}
-		if err := alterUser(ctx, c, req, fmt.Sprintf("store the %s credential of %q", credential.Mechanism, name)); err != nil {
+		credential.Iterations = cmp.Or(change.Iterations, credential.Iterations)
+		if err := SetCredential(ctx, c, name, credential, change.Password); err != nil {
 			return user, err
 		}
 	}
 	return user, nil
+}
+
+// SetCredential stores a salted hash of a password for one mechanism, and keeps the user's other credentials.
+func SetCredential(ctx context.Context, c *service.Client, name string, credential Credential, password string) error {
+	next := meta.ScramCredential{Iterations: credential.Iterations, Salt: authn.NewSalt()}
+	var known bool
+	if next.Mechanism, known = authn.ScramMechanism(credential.Mechanism); !known {
+		return fmt.Errorf("user %q has a credential of an unknown mechanism", name)
+	}
+	salted, err := authn.SaltPassword(next, password)
+	if err != nil {
+		return err
+	}
+
+	req := kmsg.NewAlterUserSCRAMCredentialsRequest()
+	req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+		Name: name, Mechanism: int8(next.Mechanism), Iterations: next.Iterations, Salt: next.Salt, SaltedPassword: salted,
+	}}
+	return alterUser(ctx, c, req, fmt.Sprintf("store the %s credential of %q", credential.Mechanism, name))
 }

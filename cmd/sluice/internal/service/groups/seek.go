@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -20,6 +22,26 @@ type Selection map[string][]int32
 func (s Selection) has(p service.Partition) bool {
 	numbers, ok := s[p.Topic]
 	return len(s) == 0 || ok && (len(numbers) == 0 || slices.Contains(numbers, p.Number))
+}
+
+// ParseSelection parses the values of --topic: NAME or NAME:0,1.
+func ParseSelection(args []string) (Selection, error) {
+	selected := Selection{}
+	for _, a := range args {
+		name, list, some := strings.Cut(a, ":")
+		numbers := selected[name]
+		if some {
+			for p := range strings.SplitSeq(list, ",") {
+				n, err := strconv.ParseInt(strings.TrimSpace(p), 10, 32)
+				if err != nil || n < 0 {
+					return nil, service.Errorf(service.Invalid, "--topic %q: invalid partition %q", a, p)
+				}
+				numbers = append(numbers, int32(n))
+			}
+		}
+		selected[name] = numbers
+	}
+	return selected, nil
 }
 
 // Seek describes an offset reset. Exactly one of To, By, ToGroup and ToOffsets must be set.

@@ -78,6 +78,8 @@ type Setting struct {
 	Source    string  `json:"source"`
 	Default   *string `json:"default"`
 	Sensitive bool    `json:"sensitive"`
+	// Synonyms has the value of each layer, strongest first.
+	Synonyms []kadm.ConfigSynonym `json:"-"`
 }
 
 // Describe returns all settings of a resource, sorted by name.
@@ -92,7 +94,7 @@ func Describe(ctx context.Context, c *service.Client, r Resource) ([]Setting, er
 	found, err := service.Get(ctx, c, func(c *service.Client) ([]kadm.Config, error) { return describe(ctx, c) })
 	all := []Setting{}
 	for _, entry := range found {
-		s := Setting{Name: entry.Key, Value: entry.Value, Source: SourceName(entry.Source), Sensitive: entry.Sensitive}
+		s := Setting{Name: entry.Key, Value: entry.Value, Source: SourceName(entry.Source), Sensitive: entry.Sensitive, Synonyms: entry.Synonyms}
 		if k, ok := r.key(s.Name); ok && !k.Null {
 			s.Default = new(k.Default)
 		}

@@ -1,0 +1,203 @@
+package cli
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// imageConfigFile is the broker's configuration in Sluice's images.
+const imageConfigFile = "/etc/sluice/server.properties"
+
+// containerRoot returns the root directory if the command runs in a container that has a broker's configuration.
+func (e *env) containerRoot() (root string, ok bool) {
+	if e.testContainer != "" {
+		return e.testContainer, true
+	}
+	if _, err := os.Stat(imageConfigFile); err != nil || e.surroundings.Network != nil {
+		return "", false
+	}
+
+	return "/", mounts.Read().InContainer(mounts.HasEngineMarker())
+}
+
+// serveArguments returns the file and the overrides of a container's broker: those of process 1, or else the image's.
+func (e *env) serveArguments(root string) (files, overrides []string) {
+	line, _ := os.ReadFile(filepath.Join(root, "proc/1/cmdline")) // Without it, the image's file applies.
+	args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
+	serve := e.serveCommand()
+	if len(args) < 2 || filepath.Base(args[0]) != "sluice" || args[1] != "serve" || serve.ParseFlags(args[2:]) != nil {
+		return []string{filepath.Join(root, imageConfigFile)}, nil
+	}
+
+	for _, file := range serve.Flags().Args() {
+		if !filepath.IsAbs(file) {
+			file = filepath.Join("proc/1/cwd", file)
+		}
+		files = append(files, filepath.Join(root, file))
+	}
+	overrides, _ = serve.Flags().GetStringArray("override") // The command has this flag.
+	return files, overrides
+}
+
+// ownListeners returns the listeners of the broker that the command's variables and container configure, if any do.
+func (e *env) ownListeners() (listeners []config.Listener, controller bool) {
+	var files, overrides []string
+	if root, ok := e.containerRoot(); ok {
+		files, overrides = e.serveArguments(root)
+	}
+	files = slices.DeleteFunc(files, func(name string) bool { // Reading a pipe would take the broker's input.
+		info, err := os.Stat(name)
+		return err != nil || !info.Mode().IsRegular()
+	})
+	layers, err := e.layers(files, overrides)
+	if err != nil {
+		layers, _ = e.layers(nil, nil) // Variables alone cause no error.
+	}
+
+	loaded, _ := e.brokerConfig(layers, "") // The broker reports its own errors.
+	static := loaded.Static
+	if static == nil {
+		return nil, false
+	}
+	if _, _, set := static.Lookup("listeners"); !set {
+		return nil, false
+	}
+	if l, ok := static.ControllerListener(); ok && static.IsDedicatedController() {
+		return []config.Listener{l}, true
+	}
+	return config.NewResolver(static).Broker().Listeners, false
+}
+
+// ownListener returns the address of the first plaintext listener among ownListeners, or nil.
+func (e *env) ownListener() (addrs []string, controller bool) {
+	listeners, controller := e.ownListeners()
+	addrs = firstListener(listeners, "PLAINTEXT")
+	return addrs, controller && addrs != nil
+}
+
+func firstListener(listeners []config.Listener, protocol string) []string {
+	for _, l := range listeners {
+		if l.Protocol == protocol {
+			return []string{listenerAddress(l)}
+		}
+	}
+	return nil
+}
+
+// listenerAddress returns the address at which the broker's own host reaches a listener.
+func listenerAddress(l config.Listener) string {
+	if l.Host == "" || net.ParseIP(l.Host).IsUnspecified() {
+		l.Host = "localhost"
+	}
+	return l.Addr()
+}
+
+// containerSeeds returns the address of the container's own broker, unless that listens at the default address.
+func (e *env) containerSeeds(props properties) []string {
+	if _, ok := e.containerRoot(); !ok {
+		return nil
+	}
+
+	listeners, controller := e.ownListeners()
+	isDefault := func(l config.Listener) bool {
+		return strconv.Itoa(int(l.Port)) == defaultPort && config.Local(listenerAddress(l))
+	}
+	if controller || slices.ContainsFunc(listeners, isDefault) {
+		return nil
+	}
+
+	logsIn := e.login.user+e.login.tokenFile+e.getenv("SLUICE_TOKEN") != ""
+	wanted := properties{values: map[string]string{}}
+	wanted.setProtocol(props.usesSASL() || logsIn, props.usesTLS() || e.login.ca != "")
+	return firstListener(listeners, wanted.protocol())
+}
+
+// askSelf asks the bootstrap server that accepted the first connection about itself. Kafka and earlier releases report nothing.
+func (c *client) askSelf(ctx context.Context) (self ext.SelfReport, reported bool, err error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	ext.Self.Ask(&req.UnknownTags)
+	resp, err := req.RequestWith(ctx, c.SeedBrokers()[c.reached])
+	if err != nil || !ext.Self.Has(&resp.UnknownTags) {
+		return self, false, err
+	}
+
+	self, err = ext.Self.Get(&resp.UnknownTags)
+	return self, err == nil, err
+}
+
+// shortcut leads to a container's own broker at its bootstrap address, because the advertised one is meant for clients
+// outside. It applies only if no proxy is in between, which could choose another broker next time. A nil shortcut changes nothing.
+type shortcut struct {
+	// bootstrap is the IP address and port of the first connection.
+	bootstrap  string
+	sockets    sync.Map // the local addresses of the connections, until the broker has responded
+	advertised atomic.Pointer[string]
+}
+
+// newShortcut returns nil unless a command in a container has connected to that container.
+func (e *env) newShortcut(first net.Conn) *shortcut {
+	local, _, _ := net.SplitHostPort(first.LocalAddr().String()) // A TCP address has a port.
+	remote, _, _ := net.SplitHostPort(first.RemoteAddr().String())
+	if local != remote && !net.ParseIP(remote).IsLoopback() {
+		return nil
+	}
+	if _, ok := e.containerRoot(); !ok {
+		return nil
+	}
+	return &shortcut{bootstrap: first.RemoteAddr().String()}
+}
+
+func (s *shortcut) note(conn net.Conn) {
+	if s != nil && s.advertised.Load() == nil && conn.RemoteAddr().String() == s.bootstrap {
+		s.sockets.Store(conn.LocalAddr().String(), true)
+	}
+}
+
+// learn asks the broker for its advertised address. After an error, the command's own request reports the cause.
+func (s *shortcut) learn(ctx context.Context, first *client, limit time.Duration) {
+	if s == nil {
+		return
+	}
+
+	// The command's own client could start to dial brokers, for example to join a group.
+	c := *first
+	var err error
+	if c.Client, err = kgo.NewClient(first.connectOpts...); err != nil {
+		return
+	}
+	defer c.Client.Close()
+
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	self, _, _ := c.askSelf(ctx)
+	if _, direct := s.sockets.Load(self.Client); !direct {
+		self.Advertised = ""
+	}
+	s.advertised.Store(&self.Advertised)
+}
+
+// route returns the address to dial for a broker.
+func (s *shortcut) route(addr string) string {
+	if s == nil {
+		return addr
+	}
+	if own := s.advertised.Load(); own != nil && *own == addr {
+		return s.bootstrap
+	}
+	return addr
+}

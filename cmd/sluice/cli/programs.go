@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kafkatools"
+)
+
+// program returns the function that runs another program in Sluice's place, or nil. It receives the arguments after the name.
+func program(name string) func(e *env, args []string) error {
+	switch {
+	case slices.Contains(kafkatools.Names(), name):
+		return func(e *env, args []string) error { return e.kafkaTool(name, args) }
+	}
+	return nil
+}
+
+// Arguments returns the arguments for Main, given those of the process. If the binary was called through a link
+// such as kafka-topics or kafka-topics.sh, they start with that command's name.
+func Arguments(argv []string) []string {
+	if name := strings.TrimSuffix(filepath.Base(argv[0]), ".sh"); program(name) != nil {
+		return append([]string{name}, argv[1:]...)
+	}
+	return argv[1:]
+}
+
+// execute runs one command line, and returns its exit code.
+func (e *env) execute(args []string) int {
+	if len(args) > 0 {
+		if run := program(args[0]); run != nil {
+			return e.exit(run(e, args[1:]))
+		}
+	}
+
+	root := e.root()
+	root.SetArgs(args)
+	return e.exit(root.Execute())
+}
