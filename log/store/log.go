@@ -218,12 +218,14 @@ func (l *Log) Offline() error {
 }
 
 // goOffline takes the log out of use; the first reason stays. The caller holds no lock.
-func (l *Log) goOffline(err error) {
+func (l *Log) goOffline(err error) { l.goOfflineAt(slog.LevelError, err) }
+
+// goOfflineAt is goOffline with the level of its log line.
+func (l *Log) goOfflineAt(level slog.Level, err error) {
 	if !l.offline.CompareAndSwap(nil, &err) {
 		return
 	}
 	// What was deleted is gone because somebody asked for it.
-	level := slog.LevelError
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		level = slog.LevelDebug
 	}

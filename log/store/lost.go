@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -12,6 +13,9 @@ import (
 
 // MarkCorrupt takes the log offline because of evidence from outside the store that it has lost data.
 func (l *Log) MarkCorrupt(cause error) { l.goOffline(kafkaproto.MarkCorrupt(cause)) }
+
+// Withhold is MarkCorrupt without an error in the broker's log, for a loss that the caller reports once for many logs.
+func (l *Log) Withhold(cause error) { l.goOfflineAt(slog.LevelDebug, kafkaproto.MarkCorrupt(cause)) }
 
 // RecordedLevel returns the feature level that RaiseFormat has recorded.
 func (s *Store) RecordedLevel() (feature.Level, error) { return readFormat(s.fs, s.o.Dir) }

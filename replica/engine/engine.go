@@ -114,6 +114,7 @@ type Engine struct {
 	catchUp      throttle // of what is sent to replicas that are being added
 	fetched      throttle // of the files that are fetched for those here
 	keepsLeaders atomic.Bool
+	reportedLoss atomic.Bool // of the previous data directory
 
 	mu struct {
 		sync.RWMutex

@@ -45,13 +45,18 @@ func (e *Engine) Keep(id kafkaproto.PartitionID) error {
 }
 
 // withholdLost takes the log offline if the metadata marks the local replica as lost. The files stay as they are.
-func (s *Spec) withholdLost(l *store.Log, self uint64) bool {
-	lost := slices.Contains(s.Lost, self)
-	if lost {
-		l.MarkCorrupt(fmt.Errorf("%w with its broker's previous data directory; it is re-replicated if a majority is "+
-			"intact, and otherwise needs `sluice recover` (see `sluice docs operate/recover`)", ErrLostEntries))
+func (e *Engine) withholdLost(s *Spec, l *store.Log, self uint64) bool {
+	if !slices.Contains(s.Lost, self) {
+		return false
 	}
-	return lost
+
+	const outlook = "re-replicated if a majority is intact, and otherwise needs `sluice recover` (see `sluice docs operate/recover`)"
+	if !e.reportedLoss.Swap(true) {
+		e.log.Warn("this broker has lost its previous data directory, for example with a removed volume; " +
+			"its replicas are offline: each is " + outlook)
+	}
+	l.Withhold(fmt.Errorf("%w with its broker's previous data directory; it is %s", ErrLostEntries, outlook))
+	return true
 }
 
 // stopIfRolledBack stops the replica if a message proves that its state is older than what it has acknowledged. A leader
@@ -96,7 +101,7 @@ func (e *Engine) openLog(s *Spec) (*store.Log, error) {
 		return l, err
 	}
 	self := s.replicaOn(e.self)
-	if s.withholdLost(l, self) {
+	if e.withholdLost(s, l, self) {
 		return l, nil
 	}
 	was, err := l.Replica()

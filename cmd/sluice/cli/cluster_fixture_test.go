@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -66,6 +67,18 @@ func startCluster(t *testing.T, n int, overrides ...string) *clusterFixture {
 }
 
 func (c *clusterFixture) dataOf(id int) string { return c.layout.data(&localBroker{Broker: id}) }
+
+// logOf returns the log of a broker, including its latest run.
+func (c *clusterFixture) logOf(id int) string {
+	if c.brokers != nil {
+		return c.brokers[id].log.String()
+	}
+	text, err := os.ReadFile(c.layout.log(&localBroker{Broker: id}))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return string(text)
+}
 
 func (c *clusterFixture) launch(id int) {
 	ctx, cancel := context.WithCancel(context.Background())
