@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
@@ -79,14 +78,7 @@ func (e *env) checkBroker(ctx context.Context, c *client, ready bool) error {
 	var err, selfErr error
 	roundtrip.Together(
 		func() { m, err = c.adm.BrokerMetadata(ctx) },
-		func() {
-			brief, cancel := service.Optional(ctx)
-			defer cancel()
-			if ready {
-				brief = ctx
-			}
-			self, _, selfErr = c.askSelf(brief)
-		},
+		func() { self, _, selfErr = c.askSelf(ctx) },
 	)
 
 	// Without a controller, a broker keeps listing the brokers that it knew last.

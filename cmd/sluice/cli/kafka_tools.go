@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +24,13 @@ const brokerPollInterval = 100 * time.Millisecond
 
 // kafkaTool runs one of Kafka's commands. As in Kafka, every failure has exit code 1.
 func (e *env) kafkaTool(name string, args []string) error {
+	// Like the JVM, outlive a reader that has seen enough: scripts pipe to "grep -q" under pipefail.
+	if _, isFile := e.stdout.(*os.File); isFile {
+		brokenPipes := make(chan os.Signal, 1)
+		signal.Notify(brokenPipes, syscall.SIGPIPE)
+		defer signal.Stop(brokenPipes)
+	}
+
 	if err := kafkatools.Run(e.ctx, toolHost{e}, name, args); err != nil {
 		return &exitError{exitFailed, err}
 	}
@@ -48,7 +58,11 @@ func (h toolHost) Admin(to kafkatools.Connection, fn func(context.Context, *serv
 
 func (h toolHost) Command(to kafkatools.Connection, args []string, records kafkatools.Records) error {
 	h.e.records = records
-	return h.run(to, args)
+	err := h.run(to, args)
+	if records.Format != nil && errors.Is(err, syscall.EPIPE) { // Kafka's consumer ends normally when its reader is gone.
+		return nil
+	}
+	return err
 }
 
 // run executes a command line whose connection settings come from the tool alone.

@@ -214,6 +214,50 @@ func TestKafkaTopicsSparesInternalTopics(t *testing.T) {
 	})
 }
 
+// TestKafkaCommandsOnThreeBrokers follows a script that waits for replicas during a restart.
+func TestKafkaCommandsOnThreeBrokers(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		expect := func(command, pattern string) {
+			t.Helper()
+			r := c.runKafka("", command+" --bootstrap-server "+c.names[0][1])
+			if r.code != 0 || !regexp.MustCompile(pattern).MatchString(r.out) {
+				t.Errorf("%s: exit code %d, want a match for %s:\n%s%s", command, r.code, pattern, r.out, r.errOut)
+			}
+		}
+
+		expect("kafka-topics --create --topic orders --replication-factor 3", `^Created topic orders`)
+		c.ok("", "cluster", "wait", "--healthy")
+		expect("kafka-broker-api-versions", `(?s)id: 1 .*Fetch\(1\).*id: 2 .*Fetch\(1\).*id: 3 .*Fetch\(1\)`)
+		expect("kafka-metadata-quorum describe --replication", `(?s)Leader.*Follower.*Follower`)
+		expect("kafka-topics --describe --under-replicated-partitions", `^$`)
+
+		c.stopBroker(3)
+		time.Sleep(5 * time.Second)
+		expect("kafka-topics --describe --under-replicated-partitions", `^\tTopic: orders\tPartition: 0\tLeader: [12]\tReplicas: \d,\d,\d\tIsr: \d,\d\t`)
+		expect("kafka-topics --describe --unavailable-partitions", `^$`)
+	})
+}
+
+// TestKafkaCommandsOutliveTheirReader is a pipe to "grep -q" that has found its line.
+func TestKafkaCommandsOutliveTheirReader(t *testing.T) {
+	f := start(t)
+	f.ok("1\n", "produce", "orders")
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	r.Close()
+
+	for _, command := range []string{"kafka-topics --list", "kafka-console-consumer --topic orders --from-beginning"} {
+		var errOut buffer
+		if code := f.start(t.Context(), nil, w, &errOut, words(command+" --bootstrap-server "+f.addr)...); code != 0 {
+			t.Errorf("%s: exit code %d, %s", command, code, errOut.String())
+		}
+	}
+}
+
 func TestArguments(t *testing.T) {
 	for program, want := range map[string][]string{
 		"/opt/kafka/bin/kafka-topics.sh": {"kafka-topics", "x"},

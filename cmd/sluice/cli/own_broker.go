@@ -35,41 +35,73 @@ func (e *env) containerRoot() (root string, ok bool) {
 	return "/", mounts.Read().InContainer(mounts.HasEngineMarker())
 }
 
-// serveArguments returns the file and the overrides of a container's broker: those of process 1, or else the image's.
-func (e *env) serveArguments(root string) (files, overrides []string) {
-	line, _ := os.ReadFile(filepath.Join(root, "proc/1/cmdline")) // Without it, the image's file applies.
-	args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
-	serve := e.serveCommand()
+// brokerCommand is how a broker is started.
+type brokerCommand struct{ files, overrides, environ []string }
+
+// containerBroker returns the command of the container's only running broker, or else the image's. A start script may
+// have given the broker other files and variables than the container has.
+func (e *env) containerBroker(root string) brokerCommand {
+	processes, _ := filepath.Glob(filepath.Join(root, "proc", "[0-9]*")) // The pattern is valid.
+	var found []brokerCommand
+	for _, process := range processes {
+		if command, ok := e.brokerIn(process, root); ok {
+			found = append(found, command)
+		}
+	}
+
+	if len(found) == 1 {
+		return found[0]
+	}
+	return brokerCommand{files: []string{filepath.Join(root, imageConfigFile)}, environ: e.environ}
+}
+
+// brokerIn reads the directory of a process. It reports false unless that is a broker with the same root directory.
+func (e *env) brokerIn(process, root string) (command brokerCommand, ok bool) {
+	ours, ourErr := os.Stat(root)
+	theirs, theirErr := os.Stat(filepath.Join(process, "root"))
+	if ourErr != nil || theirErr != nil || !os.SameFile(ours, theirs) {
+		return command, false
+	}
+
+	list := func(name string) []string {
+		text, _ := os.ReadFile(filepath.Join(process, name)) // The process may have ended.
+		return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
+	}
+	args, serve := list("cmdline"), e.serveCommand()
 	if len(args) < 2 || filepath.Base(args[0]) != "sluice" || args[1] != "serve" || serve.ParseFlags(args[2:]) != nil {
-		return []string{filepath.Join(root, imageConfigFile)}, nil
+		return command, false
 	}
 
 	for _, file := range serve.Flags().Args() {
+		base := root
 		if !filepath.IsAbs(file) {
-			file = filepath.Join("proc/1/cwd", file)
+			base = filepath.Join(process, "cwd")
 		}
-		files = append(files, filepath.Join(root, file))
+		command.files = append(command.files, filepath.Join(base, file))
 	}
-	overrides, _ = serve.Flags().GetStringArray("override") // The command has this flag.
-	return files, overrides
+	command.overrides, _ = serve.Flags().GetStringArray("override") // The command has this flag.
+	command.environ = list("environ")
+	return command, true
 }
 
-// ownListeners returns the listeners of the broker that the command's variables and container configure, if any do.
+// ownListeners returns the listeners of the container's broker, or else of the broker that the command's variables configure.
 func (e *env) ownListeners() (listeners []config.Listener, controller bool) {
-	var files, overrides []string
+	command := brokerCommand{environ: e.environ}
 	if root, ok := e.containerRoot(); ok {
-		files, overrides = e.serveArguments(root)
+		command = e.containerBroker(root)
 	}
-	files = slices.DeleteFunc(files, func(name string) bool { // Reading a pipe would take the broker's input.
+
+	broker := &env{environ: command.environ}
+	files := slices.DeleteFunc(command.files, func(name string) bool { // Reading a pipe would take the broker's input.
 		info, err := os.Stat(name)
 		return err != nil || !info.Mode().IsRegular()
 	})
-	layers, err := e.layers(files, overrides)
+	layers, err := broker.layers(files, command.overrides)
 	if err != nil {
-		layers, _ = e.layers(nil, nil) // Variables alone cause no error.
+		layers, _ = broker.layers(nil, nil) // Variables alone cause no error.
 	}
 
-	loaded, _ := e.brokerConfig(layers, "") // The broker reports its own errors.
+	loaded, _ := broker.brokerConfig(layers, "") // The broker reports its own errors.
 	static := loaded.Static
 	if static == nil {
 		return nil, false

@@ -21,11 +21,14 @@ func container(t *testing.T, files map[string]string) string {
 			t.Fatal(err)
 		}
 	}
+	for _, process := range []string{"7", "8"} { // Any other process belongs to another container.
+		os.Symlink(root, filepath.Join(root, "proc", process, "root"))
+	}
 	return root
 }
 
 func TestSeedsInContainer(t *testing.T) {
-	const process = "/proc/1/cmdline"
+	const process, serve = "/proc/7/cmdline", "sluice\x00serve\x00--override\x00listeners=PLAINTEXT://:5\x00"
 	for name, c := range map[string]struct {
 		files              map[string]string
 		variable, protocol string
@@ -41,7 +44,12 @@ func TestSeedsInContainer(t *testing.T) {
 		"other file": {want: "localhost:4", files: map[string]string{
 			process: "/usr/bin/sluice\x00serve\x00/my.properties\x00", "/my.properties": "listeners=PLAINTEXT://:4",
 		}},
-		"override": {want: "localhost:5", files: map[string]string{process: "sluice\x00serve\x00--override\x00listeners=PLAINTEXT://:5\x00"}},
+		"override": {want: "localhost:5", files: map[string]string{process: serve}},
+		"exported by a script": {want: "localhost:6", files: map[string]string{
+			process: "sluice\x00serve\x00", "/proc/7/environ": "A=b\x00KAFKA_LISTENERS=PLAINTEXT://:6\x00",
+		}},
+		"two brokers":       {want: "localhost:9092", files: map[string]string{process: serve, "/proc/8/cmdline": serve}},
+		"another container": {want: "localhost:9092", files: map[string]string{"/proc/9/cmdline": serve}},
 	} {
 		e := &env{testContainer: container(t, c.files)}
 		if c.variable != "" {
