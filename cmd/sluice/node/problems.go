@@ -21,7 +21,7 @@ func (n *Node) problems() []host.Problem {
 	}
 	all := slices.Concat(n.parts.Problems(), n.connectionProblems(), n.diskProblems(), n.metadataProblems(), watch.problems(n.controller.Image()),
 		n.logins.problems(n.controller.NodeID(), n.controller.Image().FeatureLevel()), n.securityProblems(), n.sharedAddresses(),
-		n.broker.FailingRequests(), n.writes.problems(), ext.ApplyProblems(n.declared.unapplied()))
+		n.broker.FailingRequests(), n.writes.problems(), n.zooKeeperProblems(), ext.ApplyProblems(n.declared.unapplied()))
 	for _, err := range []error{n.groups.Unreadable(), n.broker.Shares.Unreadable(), n.broker.Txns.Unreadable()} {
 		if err != nil {
 			all = append(all, host.Problem{
