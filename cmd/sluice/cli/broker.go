@@ -47,6 +47,8 @@ type broker struct {
 	temporary bool
 	// underSystemd selects the advice and the exit statuses that suit a unit.
 	underSystemd bool
+	// inImage is true in Sluice's container images.
+	inImage bool
 }
 
 // wrapFS returns the wrapper of the broker's file system, given that of its surroundings. Both may be nil.
@@ -85,6 +87,7 @@ func (e *env) serve(b broker) error {
 	reload := e.hangups(b)
 	defer reload.close()
 
+	b.inImage = startup.InImage()
 	static, err := e.settings(&b)
 	if err != nil {
 		return err
@@ -107,12 +110,17 @@ func (e *env) serve(b broker) error {
 		}
 	}
 
+	wrapFS := e.surroundings.WrapFS
+	if wrapFS == nil && startup.InDevelopmentImage() {
+		wrapFS = syncEachFile
+	}
+
 	failed := make(chan error, 1)
 	started := time.Now()
 	log, endStatus := e.startStatus(b)
 	n, err := node.Start(e.ctx, node.Options{
 		Static: static, Dir: b.dir, Logger: log, Version: version(), Machine: e.surroundings.Machine,
-		WrapFS: b.wrapFS(e.surroundings.WrapFS), RereadWithDir: b.reread,
+		WrapFS: b.wrapFS(wrapFS), RereadWithDir: b.reread,
 		OnFailed: func(err error) {
 			select {
 			case failed <- err:
@@ -138,6 +146,7 @@ func (e *env) serve(b broker) error {
 	err = b.ready(newScreen(n, static, b, time.Since(started)))
 	if err == nil {
 		e.notify("READY=1\nSTATUS=serving")
+		b.announceInImage(n.Broker().NodeID)
 	}
 	for err == nil && e.ctx.Err() == nil {
 		select {
@@ -163,8 +172,13 @@ func (e *env) settings(b *broker) (*config.Static, error) {
 		return nil, b.configurationError(usagef("invalid configuration: %w", err), loaded.Dir)
 	}
 
+	if loaded.KafkaFile != "" {
+		b.log.Info("read the configuration file of a Kafka image", "file", loaded.KafkaFile)
+		b.files = append(slices.Clip(b.files), loaded.KafkaFile)
+	}
 	if b.dir == "" {
-		b.defaultDir = loaded.Static.Get("log.dirs") == ""
+		usual, _ := e.dataDir("") // The next call reports the error.
+		b.defaultDir = loaded.Static.Get("log.dirs") == "" && loaded.Dir == usual
 		b.dir, err = e.dataDir(loaded.Dir)
 	}
 	return loaded.Static, err
@@ -187,7 +201,11 @@ func (b *broker) prepare(static *config.Static) (risks []volumes.Risk, err error
 			return nil, b.startError(static, err)
 		}
 	}
-	if err := startup.Mark(b.dir, static.Get("sluice.data.world.readable") == "true"); err != nil {
+	err = startup.Mark(b.dir, static.Get("sluice.data.world.readable") == "true")
+	if err == nil && b.inImage {
+		err = startup.MarkImage(b.dir)
+	}
+	if err != nil {
 		return nil, b.startError(static, err)
 	}
 	return risks, nil

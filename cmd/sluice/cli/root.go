@@ -52,6 +52,10 @@ type globals struct {
 
 // Main runs one command line and gives the exit code.
 func Main(args, environ []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	if code, handled := runInImage(os.Args, environ, stdout, stderr); handled {
+		return code
+	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	signals := make(chan os.Signal, 2)

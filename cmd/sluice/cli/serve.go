@@ -92,7 +92,7 @@ func (e *env) layers(files, overrides []string) ([]config.Layer, error) {
 	for _, p := range pairs {
 		values[p[0]] = p[1]
 	}
-	return append(layers, config.Layer{Name: "--override", Values: values}), nil
+	return append(layers, config.Layer{Name: startup.Overrides, Values: values}), nil
 }
 
 // brokerConfig translates and checks the layers. dir is the value of --data.

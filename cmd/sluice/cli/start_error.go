@@ -48,11 +48,15 @@ func (b *broker) startError(static *config.Static, err error) error {
 		return failf(exitFailed, "%w; %s", err, readOnlyAdvice(static, b.dir, err))
 	case errors.Is(err, syscall.EROFS) && inWALDir:
 		return failf(exitFailed, "%w; mount it writable, or copy the directory to another volume and set sluice.wal.dir to the copy", err)
+	case errors.Is(err, syscall.EROFS) && b.inImage && b.concernsData(err):
+		return failf(exitFailed, "%w; mount a writable volume at %s, or set KAFKA_LOG_DIRS to a directory that has one", err, b.dir)
 	case errors.Is(err, vfs.ErrLocked):
 		return failf(exitConflict, "data directory %s is in use by another broker; "+
 			"stop that broker, or choose another directory with --data", b.dir)
 	case advice != "":
 		return failf(exitDenied, "%w; %s", err, advice)
+	case errors.Is(err, os.ErrPermission) && b.inImage:
+		return &exitError{exitDenied, datadir.ExplainOwner(err, b.dir, static.Get("sluice.wal.dir"))}
 	case errors.Is(err, os.ErrPermission) && (inWALDir || !b.concernsData(err)):
 		return failf(exitDenied, "%w; grant this user access", err)
 	case errors.Is(err, os.ErrPermission):

@@ -6,4 +6,7 @@
 //
 // Earlier releases ignored such input, and applying it to their data could change the node id or shorten retention.
 // A data directory without MarkerFile therefore keeps the literal reading, with a warning for each difference.
+//
+// In Sluice's own images it also stands in for Kafka's: it finds their volumes, reads their files and applies their
+// defaults (container*.go). Data that was written without those rules keeps the reading with which it was written.
 package startup

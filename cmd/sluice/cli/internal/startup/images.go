@@ -50,7 +50,7 @@ func (r *reading) translateImages() {
 			r.rejectf("%s is not supported because the broker runs no shell commands: remove it and set %s", hook[0], hook[1])
 		}
 	}
-	if r.in.Getenv("KAFKA_CLIENT_USERS") != "" {
+	if r.in.Getenv("KAFKA_CLIENT_USERS") != "" && !r.standsInForBitnami() {
 		r.explain("client.users", "client.passwords")
 		r.warnf("", "KAFKA_CLIENT_USERS creates no users here: use --add-scram, or sasl.jaas.config for PLAIN")
 	}
@@ -113,6 +113,9 @@ func (r *reading) checkImageDefaults(s *config.Static) {
 	if r.bitnami && s.UsesTLS() && !setsClientAuth {
 		r.rejectf("the Bitnami image requires client certificates by default, and Kafka does not: " +
 			"set KAFKA_TLS_CLIENT_AUTH to required or none")
+	}
+	if r.in.image.present { // It has these directories, and uses the one that is mounted.
+		return
 	}
 	if r.in.Dir != "" || s.Get("log.dirs") != "" || r.source("listeners", "advertised.listeners").Name != Environment {
 		return

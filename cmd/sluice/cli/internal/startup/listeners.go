@@ -39,6 +39,12 @@ func (r *reading) isController(e endpoint) bool {
 }
 
 func (r *reading) translateListeners() {
+	// Testcontainers for .NET has written a trailing comma, which earlier versions of Kafka accept.
+	const advertised = "advertised.listeners"
+	if list, trailing := strings.CutSuffix(r.get(advertised), ","); trailing && r.in.image.standsIn {
+		r.set(r.source(advertised), advertised, list)
+	}
+
 	r.deriveListeners()
 	port := cmp.Or(r.get("port"), defaultPort)
 	r.joinHostAndPort("advertised.", r.get("host.name"), port)
@@ -73,8 +79,10 @@ func (r *reading) deriveListeners() {
 		all[i].host = ""
 	}
 	derived := formatEndpoints(all)
+	// Only Confluent's image takes ZooKeeper and advertised listeners without listeners, and it always derives them.
+	asConfluent := r.in.image.development && layer.Name == Environment && !r.bitnami && r.get("zookeeper.connect") != ""
 	switch clients := slices.DeleteFunc(all, r.isController); {
-	case len(clients) == 1 && clients[0].name == "PLAINTEXT":
+	case len(clients) == 1 && clients[0].name == "PLAINTEXT" && !asConfluent:
 		// A container may publish the default port under the advertised one.
 		if clients[0].port != defaultPort {
 			r.warnf("listeners", "the broker advertises port %s but listens on %s; unless that port is forwarded, set listeners=%s",

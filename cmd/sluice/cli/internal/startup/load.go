@@ -8,10 +8,12 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -23,6 +25,9 @@ const (
 	// MarkerFile is an empty file in each data directory whose configuration is translated and checked.
 	MarkerFile = "sluice.strict-config"
 )
+
+// plaintextMap matches a listener.security.protocol.map in which every listener is PLAINTEXT.
+var plaintextMap = regexp.MustCompile(`^([\w-]+:PLAINTEXT(,|$))+$`)
 
 // Input is what a broker process was given.
 type Input struct {
@@ -38,19 +43,25 @@ type Input struct {
 
 	// lookupUser replaces user.Lookup in tests.
 	lookupUser func(name string) (*user.User, error)
+	// readMounts replaces mounts.Read in tests.
+	readMounts func() mounts.Table
+
+	image image
 }
 
 // Result is the configuration to start with. Warnings is also set when Load fails.
 type Result struct {
 	Static *config.Static
-	// Dir is empty if no data directory is configured and there is no default.
+	// Dir is empty if no data directory is configured and there is no default, or if an image's volumes allow none.
 	Dir      string
 	Warnings []config.Warning
+	// KafkaFile is the path of the file of a Kafka image that was read, if any.
+	KafkaFile string
 }
 
 // Load reads the configuration. It writes no file.
 func Load(in Input) (Result, error) {
-	result, err := translate(in)
+	result, err := translateInPlace(in)
 	result.Warnings = append(result.Warnings, javaWarnings(in.Getenv)...)
 	for _, layer := range in.Layers {
 		result.Warnings = slices.Concat(result.Warnings, encodingWarnings(layer), decorationWarnings(layer))
@@ -65,6 +76,9 @@ func Load(in Input) (Result, error) {
 		errs = append(errs, CheckTrial(result.Static, result.Dir))
 	}
 	for _, misspelt := range result.Static.MisspeltRestrictions() {
+		if value, _, _ := result.Static.Lookup(misspelt.Key); plaintextMap.MatchString(value) {
+			continue // It restricts nothing, and has the warning of an unknown key.
+		}
 		if in.Lint || !hasData(result.Dir) {
 			errs = append(errs, errors.New(misspelt.Text))
 		} else { // The broker has run without the restriction, and its clients may depend on that.
@@ -90,6 +104,7 @@ func translate(in Input) (Result, error) {
 	configuredDir := cmp.Or(in.Dir, r.get("log.dirs"), r.get("log.dir"))
 	r.translateImages()
 	r.translateListeners()
+	r.applyBitnamiDefaults()
 	r.checkKeys()
 	result, err := in.resolve(r.layers)
 	if err == nil {
@@ -109,7 +124,7 @@ func translate(in Input) (Result, error) {
 }
 
 func (in Input) resolve(layers []config.Layer) (Result, error) {
-	static, warnings, err := config.NewStatic(layers...)
+	static, warnings, err := config.NewStatic(slices.Concat([]config.Layer{in.image.defaults}, layers)...)
 	result := Result{Static: static, Warnings: warnings}
 	if err == nil {
 		result.Dir = cmp.Or(in.Dir, static.Get("log.dirs"), in.DefaultDir)

@@ -170,6 +170,7 @@ func TestMisspeltRestrictions(t *testing.T) {
 		"listener.name.later.ssl.client.auth=required":                         false,
 		"listener.name.outside.plain.connections.max.reauth.ms=1000":           false,
 		"confluent.metrics.reporter.ssl.truststore.location=ca.pem":            false,
+		"listeners.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT":              false,
 		"log.retention.huors=1":                                                false,
 	} {
 		t.Chdir(t.TempDir())
