@@ -1,11 +1,12 @@
 # Three brokers without client authentication, for development:
 #
-#   export SLUICE_PEER_SECRET=$(openssl rand -hex 16)
 #   docker compose -f cmd/sluice/packaging/compose.yaml up --wait
+#
+# That builds the image. To use one that you have loaded, set SLUICE_IMAGE=sluice:VERSION.
+# With docker-compose 1.28 or 1.29, write "up -d".
 #
 # Clients on the host connect to localhost:19092, and other containers to broker1:9092.
 # The console is at http://localhost:18080/.
-name: sluice
 
 x-broker: &broker
   build:
@@ -14,8 +15,12 @@ x-broker: &broker
   restart: unless-stopped
   stop_grace_period: 40s
   cap_drop: [ALL]
-  secrets:
-    - {source: peer, uid: "65532", gid: "65532", mode: 0400}
+  secrets: [peer]
+  healthcheck:
+    test: [CMD, /usr/bin/sluice, healthcheck, --ready]
+    interval: 5s
+    timeout: 5s
+    start_period: 5m
 
 x-environment: &environment
   KAFKA_LISTENERS: INTERNAL://:9092,CONTROLLER://:9093,HOST://:9094
@@ -30,6 +35,7 @@ x-environment: &environment
 services:
   broker1:
     <<: *broker
+    image: ${SLUICE_IMAGE:-sluice-broker1}
     environment:
       <<: *environment
       KAFKA_NODE_ID: "1"
@@ -38,6 +44,7 @@ services:
     volumes: ["data1:/var/lib/sluice"]
   broker2:
     <<: *broker
+    image: ${SLUICE_IMAGE:-sluice-broker2}
     environment:
       <<: *environment
       KAFKA_NODE_ID: "2"
@@ -46,6 +53,7 @@ services:
     volumes: ["data2:/var/lib/sluice"]
   broker3:
     <<: *broker
+    image: ${SLUICE_IMAGE:-sluice-broker3}
     environment:
       <<: *environment
       KAFKA_NODE_ID: "3"
@@ -60,4 +68,5 @@ volumes:
 
 secrets:
   peer:
-    environment: SLUICE_PEER_SECRET
+    # FOR DEVELOPMENT ONLY: this secret is public, and whoever has it and reaches port 9093 can act as a broker.
+    file: ${SLUICE_PEER_SECRET_FILE:-./development.secret}

@@ -145,7 +145,7 @@ func TestChartScaleUp(t *testing.T) {
 	pods[3].consume()
 }
 
-func tlsSecret(t *testing.T) object {
+func tlsSecret(t testing.TB) object {
 	dir := t.TempDir()
 	tool(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=broker",
 		"-addext", "subjectAltName=DNS:*.sluice-brokers.test.svc.cluster.local,DNS:*.safe-sluice-brokers.test.svc.cluster.local,DNS:*.external.test",

@@ -133,7 +133,7 @@ func (c *controlPlane) must(method, path, body string, result any) {
 // process is a command whose output can be read while it runs.
 type process struct {
 	*exec.Cmd
-	t    *testing.T
+	t    testing.TB
 	log  string
 	done chan struct{}
 }

@@ -17,7 +17,7 @@ var namespaces atomic.Int32
 
 // host is a network namespace without a route to the outside, so brokers can use their default ports.
 type host struct {
-	t         *testing.T
+	t         testing.TB
 	namespace string
 	address   string
 	env       []string
@@ -25,7 +25,7 @@ type host struct {
 	user      string // uid:gid of the commands in root
 }
 
-func newHost(t *testing.T) *host {
+func newHost(t testing.TB) *host {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		if os.Getenv("SLUICE_NO_SKIP") != "" {
@@ -117,7 +117,7 @@ type network struct {
 	names     map[string]string
 }
 
-func newNetwork(t *testing.T) *network {
+func newNetwork(t testing.TB) *network {
 	n := &network{host: newHost(t), hostsFile: filepath.Join(t.TempDir(), "hosts"), names: map[string]string{"localhost": "127.0.0.1"}}
 	n.ip("link add br0 up type bridge", "address add "+n.address+"/24 dev br0")
 	return n

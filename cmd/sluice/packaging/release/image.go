@@ -6,7 +6,10 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"os"
 	"path"
+	"slices"
+	"strings"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -27,23 +30,77 @@ https://hg.mozilla.org/projects/nss. It is subject to the Mozilla Public License
 `
 )
 
-// rootFS returns the image's file system. The Dockerfile uses it too.
-func rootFS(b build) tree {
+// accounts are the users and groups of the images. Compose files for Kafka's images name the first two in "user:".
+var accounts = []struct {
+	name string
+	id   int
+}{{"root", 0}, {"appuser", 1000}, {"sluice", imageUser}, {"nobody", 65534}}
+
+// volumeDirs are the places at which containers of Kafka's images have volumes. A new volume takes the owner and the mode of
+// the image's directory, and these let any user write.
+var volumeDirs = []string{
+	dataDir[1:], "tmp", "var/lib/kafka", "var/lib/kafka/data", "bitnami", "bitnami/kafka", "bitnami/kafka/data", "kafka",
+	"tmp/kraft-combined-logs", "tmp/kafka-logs", "opt/kafka", "opt/kafka/data", "opt/kafka/logs", "var/log/kafka",
+}
+
+// commandDirs have Kafka's commands in the images of Confluent, Apache and Bitnami.
+var commandDirs = []string{"usr/bin", "opt/kafka/bin", "opt/bitnami/kafka/bin"}
+
+// image is a container image of one layer. The Dockerfile uses the same files.
+type image struct {
+	name   string
+	files  tree
+	config v1.Config
+}
+
+func productionImage(s source, b build) (image, error) {
+	commands, err := os.ReadFile(s.asset("kafka-commands.txt"))
+	if err != nil {
+		return image{}, err
+	}
+
+	files := slices.Concat(b.files.under("usr"), accountFiles(), certificateFiles(), tree{
+		{name: configFile[1:], data: []byte("# Mount your settings over this file, or set KAFKA_* variables.\n")},
+		{name: "usr/share/sluice/image.properties", data: []byte("sluice.http.listeners=:8080\n")},
+		symlink("bin", "usr/bin"),
+	})
+	for _, dir := range volumeDirs {
+		files = append(files, file{name: dir, dir: true, mode: 0o1777})
+	}
+	for _, name := range append(strings.Fields(string(commands)), "kafka-storage") {
+		files = append(files, commandLinks(name, "usr/bin/sluice")...)
+	}
+	return image{name: "sluice", files: files, config: imageConfig(b)}, nil
+}
+
+// commandLinks gives a program all the paths of one of Kafka's commands.
+func commandLinks(name, program string) (links tree) {
+	for _, dir := range commandDirs {
+		links = append(links, symlink(path.Join(dir, name), program), symlink(path.Join(dir, name+".sh"), program))
+	}
+	return links
+}
+
+func accountFiles() tree {
+	var users, groups []byte
+	for _, a := range accounts {
+		users = fmt.Appendf(users, "%s:x:%[2]d:%[2]d::/tmp:/sbin/nologin\n", a.name, a.id)
+		groups = fmt.Appendf(groups, "%s:x:%d:\n", a.name, a.id)
+	}
+	return tree{{name: "etc/passwd", data: users}, {name: "etc/group", data: groups}}
+}
+
+func certificateFiles() tree {
 	var roots []byte
 	for root := range bundle.Roots() {
 		if root.Constraint == nil { // A PEM file cannot express partial trust.
 			roots = append(roots, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
 		}
 	}
-	return append(b.files.under("usr"),
-		file{name: "etc/passwd", data: fmt.Appendf(nil, "sluice:x:%[1]d:%[1]d::/tmp:/sbin/nologin\n", imageUser)},
-		file{name: "etc/group", data: fmt.Appendf(nil, "sluice:x:%d:\n", imageUser)},
-		file{name: "etc/ssl/certs/ca-certificates.crt", data: roots},
-		file{name: "usr/share/doc/ca-certificates/NOTICE", data: []byte(certificatesNotice)},
-		file{name: configFile[1:], data: []byte("sluice.http.listeners=:8080\n")},
-		file{name: dataDir[1:], dir: true, mode: 0o750, owner: imageUser},
-		file{name: "tmp", dir: true, mode: 0o1777},
-	)
+	return tree{
+		{name: "etc/ssl/certs/ca-certificates.crt", data: roots},
+		{name: "usr/share/doc/ca-certificates/NOTICE", data: []byte(certificatesNotice)},
+	}
 }
 
 func imageConfig(b build) v1.Config {
@@ -70,8 +127,8 @@ func imageConfig(b build) v1.Config {
 	}
 }
 
-func containerImage(b build) (v1.Image, error) {
-	data, err := rootFS(b).tarGzip(b.time)
+func (img image) assemble(b build) (v1.Image, error) {
+	data, err := img.files.tarGzip(b.time)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +140,7 @@ func containerImage(b build) (v1.Image, error) {
 	created := v1.Time{Time: b.time}
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	base, err = mutate.ConfigFile(base, &v1.ConfigFile{
-		OS: b.platform.os, Architecture: b.platform.arch, Created: created, RootFS: v1.RootFS{Type: "layers"}, Config: imageConfig(b),
+		OS: b.platform.os, Architecture: b.platform.arch, Created: created, RootFS: v1.RootFS{Type: "layers"}, Config: img.config,
 	})
 	if err != nil {
 		return nil, err
@@ -91,21 +148,21 @@ func containerImage(b build) (v1.Image, error) {
 	return mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: created, CreatedBy: "make dist"}})
 }
 
-// imageArchive writes an OCI image layout to dir and archives it, with the manifest.json that "docker load" reads.
-func imageArchive(b build, dir string) ([]byte, error) {
-	image, err := containerImage(b)
+// archive writes an OCI image layout to dir and archives it, with the manifest.json that "docker load" reads.
+func (img image) archive(b build, dir string) ([]byte, error) {
+	assembled, err := img.assemble(b)
 	if err != nil {
 		return nil, err
 	}
-	tag := "sluice:" + b.version
-	index := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{
+	tag := img.name + ":" + b.version
+	index := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: assembled, Descriptor: v1.Descriptor{
 		Platform:    &v1.Platform{OS: b.platform.os, Architecture: b.platform.arch},
 		Annotations: map[string]string{"org.opencontainers.image.ref.name": tag},
 	}})
 	if _, err := layout.Write(dir, index); err != nil {
 		return nil, err
 	}
-	manifest, err := image.Manifest()
+	manifest, err := assembled.Manifest()
 	if err != nil {
 		return nil, err
 	}

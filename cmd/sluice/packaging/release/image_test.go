@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -18,9 +19,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// unpackImage reads the image as "docker load" does, and extracts its file system.
-func unpackImage(t *testing.T) (root string, config v1.Config) {
-	image, err := tarball.ImageFromPath(artifact(t, ".oci.tar"), nil)
+// unpackImage extracts the production image.
+func unpackImage(t testing.TB) (root string, config v1.Config) {
+	root = t.TempDir()
+	return root, unpackImageTo(t, "sluice", root)
+}
+
+// unpackImageTo reads an image as "docker load" does, and extracts its file system.
+func unpackImageTo(t testing.TB, name, root string) v1.Config {
+	image, err := tarball.ImageFromPath(artifactLike(t, name+"_*_linux_"+hostPlatform.arch+".oci.tar"), nil)
 	check(t, err)
 	file, err := image.ConfigFile()
 	check(t, err)
@@ -29,11 +36,10 @@ func unpackImage(t *testing.T) (root string, config v1.Config) {
 	layer, err := layers[0].Uncompressed()
 	check(t, err)
 	defer layer.Close()
-	root = t.TempDir()
 	extract := exec.Command("tar", "-xp", "-C", root)
 	extract.Stdin = layer
 	succeed(t, extract)
-	return root, file.Config
+	return file.Config
 }
 
 // container returns a host with the image's files, user and environment.
@@ -72,22 +78,42 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// TestDockerfile runs the build step, and compares its files and the final stage's instructions with the image.
+// TestDockerfile runs the build steps, and compares their files and the instructions of each target with its image.
 func TestDockerfile(t *testing.T) {
 	t.Parallel()
 	text := read(t, checkout.asset("Dockerfile"))
-	root, c := unpackImage(t)
+	stage := func(name string) string {
+		_, rest, _ := strings.Cut(text, " AS "+name+"\n")
+		body, _, _ := strings.Cut(rest, "\nFROM ")
+		return body
+	}
+	if !strings.HasSuffix(text, stage("production")) {
+		t.Error("the production image is not the default target")
+	}
 	list := func(args []string) string { return `["` + strings.Join(args, `", "`) + `"]` }
 	keys := func(set map[string]struct{}) string { return strings.Join(slices.Sorted(maps.Keys(set)), " ") }
-	contains(t, text, "USER "+c.User, "ENV "+strings.Join(c.Env, " "), "EXPOSE "+keys(c.ExposedPorts), "VOLUME "+keys(c.Volumes),
-		"STOPSIGNAL "+c.StopSignal, "ENTRYPOINT "+list(c.Entrypoint), "CMD "+list(c.Cmd),
-		fmt.Sprintf("HEALTHCHECK --interval=%s --timeout=%s --start-period=%s CMD %s",
-			c.Healthcheck.Interval, c.Healthcheck.Timeout, c.Healthcheck.StartPeriod, list(c.Healthcheck.Test[1:])))
-	out := t.TempDir()
-	step := regexp.MustCompile(`(?s)\nRUN (?:--mount\S+ )*(.*?)\n\n`).FindStringSubmatch(text)[1]
-	tool(t, "env", "-C", checkout.root, "OUT="+out, "TARGETARCH="+hostPlatform.arch, "GOCACHE="+tool(t, "go", "env", "GOCACHE"),
-		"sh", "-c", step)
-	tool(t, "diff", "-r", root, out+"/rootfs")
+
+	// Only BuildKit sets TARGETARCH.
+	for _, target := range []struct{ image, stage, builder, arch string }{
+		{"sluice", "production", "build", hostPlatform.arch}, {"sluice-dev", "dev", "build-dev", ""},
+	} {
+		root := t.TempDir()
+		c := unpackImageTo(t, target.image, root)
+		contains(t, stage(target.stage), "--from="+target.builder+" ", "USER "+c.User, "ENV "+strings.Join(c.Env, " ")+"\n",
+			"EXPOSE "+keys(c.ExposedPorts), "VOLUME "+keys(c.Volumes), "STOPSIGNAL "+c.StopSignal, "ENTRYPOINT "+list(c.Entrypoint), "CMD "+list(c.Cmd))
+		want := ""
+		if h := c.Healthcheck; h != nil {
+			want = fmt.Sprintf("HEALTHCHECK --interval=%s --timeout=%s --start-period=%s CMD %s", h.Interval, h.Timeout, h.StartPeriod, list(h.Test[1:]))
+		}
+		if got := regexp.MustCompile(`HEALTHCHECK.*`).FindString(stage(target.stage)); got != want {
+			t.Errorf("%s has %q, want %q", target.stage, got, want)
+		}
+
+		out := t.TempDir()
+		step := regexp.MustCompile(`(?s)\nRUN (mkdir .*)`).FindStringSubmatch(stage(target.builder))[1]
+		tool(t, "env", "-C", checkout.root, "OUT="+out, "TARGETARCH="+target.arch, "sh", "-c", step)
+		tool(t, "diff", "-r", "--no-dereference", root, out+"/rootfs")
+	}
 }
 
 func TestCompose(t *testing.T) {
@@ -95,27 +121,32 @@ func TestCompose(t *testing.T) {
 	var compose struct {
 		Services map[string]struct {
 			Environment map[string]string
-			Secrets     []struct{ Source string }
+			Secrets     []string
 			Ports       []string
+			Healthcheck struct{ Test []string }
 		}
+		Secrets map[string]struct{ File string }
 	}
 	check(t, yaml.Unmarshal([]byte(read(t, checkout.asset("compose.yaml"))), &compose))
 	n := newNetwork(t)
 	var brokers []*host
+	var stops []func()
 	for name, service := range compose.Services {
 		h, config := n.container(name)
 		for key, value := range service.Environment {
 			h.env = append(h.env, key+"="+value)
 		}
-		write(t, h.root+"/run/secrets/"+service.Secrets[0].Source, "the secret of this test")
+		secret := tool(t, "env", "-i", "sh", "-c", "echo "+compose.Secrets[service.Secrets[0]].File) // Compose expands as a fresh shell does.
+		write(t, h.root+"/run/secrets/"+service.Secrets[0], read(t, checkout.asset(secret)))
 		published := strings.Split(service.Ports[0], ":")
 		contains(t, service.Environment["KAFKA_ADVERTISED_LISTENERS"], "HOST://localhost:"+published[1])
 		contains(t, service.Environment["KAFKA_LISTENERS"], "HOST://:"+published[2])
-		h.start(slices.Concat(config.Entrypoint, config.Cmd)...)
+		stops = append(stops, h.start(slices.Concat(config.Entrypoint, config.Cmd)...))
 		brokers = append(brokers, h)
 	}
+	healthcheck := compose.Services["broker1"].Healthcheck.Test[1:]
 	for _, h := range brokers {
-		h.await("sluice", "healthcheck")
+		h.await(healthcheck...)
 	}
 	brokers[0].run("sluice", "cluster", "wait", "--nodes=3", "--timeout=1m")
 	brokers[0].roundTrip()
@@ -128,6 +159,15 @@ func TestCompose(t *testing.T) {
 	if got := status("-HHost: localhost:18080") + status("-HHost: other.test:18080"); got != "200403" {
 		t.Errorf("the console's statuses through a published port and under another name are %s", got)
 	}
+
+	stops[1]()
+	stops[2]()
+	eventually(t, func() error {
+		if brokers[0].command(healthcheck...).Run() == nil {
+			return errors.New("the health check passes without a majority")
+		}
+		return nil
+	})
 }
 
 // awaitReplica waits until a broker's own log has the last record of roundTrip.

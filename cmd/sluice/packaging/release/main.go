@@ -1,6 +1,7 @@
 // Command release builds Sluice's archives, Linux packages, container images and Helm chart. Run it with make dist.
 //
-// The output depends only on the source and the Go version. Every timestamp is that of the commit.
+// The output depends only on the source and the Go version, and for the development image on the packages that apt offers.
+// Every timestamp is that of the commit.
 package main
 
 import (
@@ -19,6 +20,7 @@ const checksumFile = "SHA256SUMS"
 
 type options struct {
 	source, out, platforms, rootfs string
+	development                    bool
 }
 
 func main() {
@@ -27,6 +29,7 @@ func main() {
 	flag.StringVar(&o.out, "out", "../../../../dist", "output directory")
 	flag.StringVar(&o.platforms, "platforms", "", "OS/ARCH,... (default: all supported platforms)")
 	flag.StringVar(&o.rootfs, "rootfs", "", "write only the image's file system, to this tar file")
+	flag.BoolVar(&o.development, "dev", false, "with -rootfs, write that of the development image")
 	flag.Parse()
 	if err := run(o); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
@@ -39,6 +42,9 @@ func run(o options) error {
 	if err != nil {
 		return err
 	}
+	if o.development && o.rootfs == "" {
+		return errors.New("-dev needs -rootfs")
+	}
 	temp, err := os.MkdirTemp("", "sluice-release-")
 	if err != nil {
 		return err
@@ -46,7 +52,7 @@ func run(o options) error {
 	defer os.RemoveAll(temp)
 	s := source{root: o.source, temp: temp}
 	if o.rootfs != "" {
-		return writeRootFS(s, platforms, o.rootfs)
+		return writeRootFS(s, platforms, o)
 	}
 	built, err := buildAll(s, platforms)
 	if err != nil {
@@ -55,7 +61,7 @@ func run(o options) error {
 	return built.write(o.out)
 }
 
-func writeRootFS(s source, platforms []platform, name string) error {
+func writeRootFS(s source, platforms []platform, o options) error {
 	if len(platforms) != 1 || platforms[0].os != "linux" {
 		return errors.New("-rootfs needs exactly one Linux platform in -platforms")
 	}
@@ -63,11 +69,20 @@ func writeRootFS(s source, platforms []platform, name string) error {
 	if err != nil {
 		return err
 	}
-	data, err := rootFS(b).tar(b.time)
+
+	describe := productionImage
+	if o.development {
+		describe = developmentImage
+	}
+	img, err := describe(s, b)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(name, data, 0o644)
+	data, err := img.files.tar(b.time)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(o.rootfs, data, 0o644)
 }
 
 // artifacts holds the output files by name.
@@ -123,8 +138,27 @@ func (a artifacts) add(s source, b build, prefix tree) (err error) {
 			return fmt.Errorf("%s: %w", format, err)
 		}
 	}
-	a[name+".oci.tar"], err = imageArchive(b, filepath.Join(s.temp, name+".oci"))
-	return err
+	return a.addImages(s, b)
+}
+
+// addImages omits the development image, and says so, if this machine cannot fetch its tools.
+func (a artifacts) addImages(s source, b build) error {
+	for _, describe := range []func(source, build) (image, error){productionImage, developmentImage} {
+		img, err := describe(s, b)
+		if errors.Is(err, errNoPackages) {
+			fmt.Fprintf(os.Stderr, "release: OMITTED the development image for %s: %v\n"+
+				"Build it on Debian, or with: docker build -f cmd/sluice/packaging/Dockerfile -t sluice-dev --target dev .\n", b.platform, err)
+			continue
+		} else if err != nil {
+			return err
+		}
+
+		name := fmt.Sprintf("%s_%s_linux_%s.oci", img.name, b.version, b.platform.arch)
+		if a[name+".tar"], err = img.archive(b, filepath.Join(s.temp, name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // write stores the artifacts and their checksums. It first removes the files that dir's previous checksums list.

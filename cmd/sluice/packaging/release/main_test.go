@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,11 +13,18 @@ import (
 	"time"
 )
 
+// patience limits each wait.
+const patience = 90 * time.Second
+
 var (
 	checkout source
 
 	// release builds the artifacts of the host platform once, and returns their directory.
 	release = sync.OnceValues(func() (string, error) {
+		if binary := os.Getenv("SLUICE_IMAGE_BIN"); binary != "" {
+			dir := cmp.Or(os.Getenv("SLUICE_DIST"), checkout.temp)
+			return dir, packageImages(binary, dir)
+		}
 		if dir := os.Getenv("SLUICE_DIST"); dir != "" {
 			return dir, nil
 		}
@@ -37,15 +45,34 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
+// packageImages builds only the two images, around a binary that exists.
+func packageImages(binary, dir string) error {
+	data, err := os.ReadFile(binary)
+	if err != nil {
+		return err
+	}
+
+	a := artifacts{}
+	b := build{platform: hostPlatform, version: "test", time: time.Now(), files: tree{{name: "bin/sluice", data: data, mode: 0o755}}}
+	if err := a.addImages(checkout, b); err != nil {
+		return err
+	}
+	return a.write(dir)
+}
+
 // artifact returns the path of the artifact with the given extension.
-func artifact(t *testing.T, extension string) string {
+func artifact(t testing.TB, extension string) string {
+	t.Helper()
+	if extension == ".tgz" {
+		return artifactLike(t, "*.tgz")
+	}
+	return artifactLike(t, "sluice_*_linux_"+hostPlatform.arch+extension)
+}
+
+func artifactLike(t testing.TB, pattern string) string {
 	t.Helper()
 	dir, err := release()
 	check(t, err)
-	pattern := "*_linux_" + hostPlatform.arch + extension
-	if extension == ".tgz" {
-		pattern = "*.tgz"
-	}
 	names, _ := filepath.Glob(filepath.Join(dir, pattern))
 	if len(names) != 1 {
 		t.Fatalf("%s matches %v", pattern, names)
@@ -53,14 +80,14 @@ func artifact(t *testing.T, extension string) string {
 	return names[0]
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func succeed(t *testing.T, cmd *exec.Cmd) string {
+func succeed(t testing.TB, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := output(cmd)
 	if err != nil {
@@ -69,25 +96,25 @@ func succeed(t *testing.T, cmd *exec.Cmd) string {
 	return strings.TrimSpace(string(out))
 }
 
-func tool(t *testing.T, name string, args ...string) string {
+func tool(t testing.TB, name string, args ...string) string {
 	t.Helper()
 	return succeed(t, exec.Command(name, args...))
 }
 
-func read(t *testing.T, name string) string {
+func read(t testing.TB, name string) string {
 	t.Helper()
 	data, err := os.ReadFile(name)
 	check(t, err)
 	return string(data)
 }
 
-func write(t *testing.T, name, text string) {
+func write(t testing.TB, name, text string) {
 	t.Helper()
 	check(t, os.MkdirAll(filepath.Dir(name), 0o755))
 	check(t, os.WriteFile(name, []byte(text), 0o644))
 }
 
-func contains(t *testing.T, text string, parts ...string) {
+func contains(t testing.TB, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -96,9 +123,9 @@ func contains(t *testing.T, text string, parts ...string) {
 	}
 }
 
-func eventually(t *testing.T, try func() error) {
+func eventually(t testing.TB, try func() error) {
 	t.Helper()
-	deadline := time.Now().Add(90 * time.Second)
+	deadline := time.Now().Add(patience)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(deadline) {
 			t.Fatal(err)
@@ -118,8 +145,8 @@ func TestReproducible(t *testing.T) {
 	check(t, run(options{source: copied, out: second, platforms: hostPlatform.String()}))
 	tool(t, "env", "-C", second, "sha256sum", "--strict", "--check", checksumFile)
 	contains(t, read(t, filepath.Join(first, checksumFile)), strings.Split(read(t, filepath.Join(second, checksumFile)), "\n")...)
-	if entries, _ := os.ReadDir(second); len(entries) != 6 {
-		t.Errorf("expected five artifacts and their checksums, got %v", entries)
+	if entries, _ := os.ReadDir(second); len(entries) != 7 {
+		t.Errorf("expected six artifacts and their checksums, got %v", entries)
 	}
 }
 
@@ -127,6 +154,7 @@ func TestInvalidOptions(t *testing.T) {
 	dir := t.TempDir()
 	for message, o := range map[string]options{
 		`unsupported platform "windows/amd64"`: {platforms: "linux/amd64,windows/amd64", out: dir},
+		"-dev needs -rootfs":                   {development: true, out: dir},
 		"exactly one Linux platform":           {platforms: "darwin/arm64", rootfs: filepath.Join(dir, "rootfs.tar")},
 	} {
 		contains(t, fmt.Sprint(run(o)), message)

@@ -9,20 +9,27 @@ import (
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"time"
 )
 
 // file is an entry of an archive or package.
 type file struct {
-	name  string
-	data  []byte
-	dir   bool
-	mode  int64 // 0 means 0644
-	owner int   // user and group id
+	name string
+	data []byte
+	dir  bool
+	link string // the target, if this is a symbolic link
+	mode int64  // 0 means 0644
 }
 
 func (f file) permissions() int64 { return cmp.Or(f.mode, 0o644) }
+
+// symlink returns a relative link, which also leads to its target in a tree that is unpacked below another root.
+func symlink(name, target string) file {
+	relative, _ := filepath.Rel(path.Dir(name), target) // Both names are relative to the same root.
+	return file{name: name, link: relative}
+}
 
 // tree is a set of files. It holds no attribute of the build machine's file system.
 type tree []file
@@ -63,9 +70,11 @@ func (t tree) tar(modified time.Time) ([]byte, error) {
 	w := tar.NewWriter(&out)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		f := entries[name]
-		h := tar.Header{Name: name, Size: int64(len(f.data)), Mode: f.permissions(), Uid: f.owner, Gid: f.owner, ModTime: modified}
+		h := tar.Header{Name: name, Size: int64(len(f.data)), Mode: f.permissions(), ModTime: modified}
 		if f.dir {
 			h.Name, h.Typeflag = name+"/", tar.TypeDir
+		} else if f.link != "" {
+			h.Typeflag, h.Linkname, h.Mode = tar.TypeSymlink, f.link, 0o777
 		}
 		if err := w.WriteHeader(&h); err != nil {
 			return nil, err
