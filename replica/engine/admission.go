@@ -101,8 +101,9 @@ func (a *admitter) armLocked() {
 func (a *admitter) tick() {
 	o := admission.Observation{
 		SyncCost:  a.e.store.SyncCost(),
+		Appended:  a.e.store.WALStats().Load.Bytes,
 		Bystander: a.bystander.Swap(false),
-		Rejoining: !a.e.rejoining.isEmpty(),
+		Rejoining: a.e.rejoining.hasReturned(),
 		WallMs:    clock.Stamp(a.e.clock),
 	}
 
@@ -117,6 +118,9 @@ func (a *admitter) tick() {
 		o.Backlog += s.reviewLocked(now)
 	}
 	a.machine.Tick(now, o)
+	if a.machine.FoundDiskSlow() {
+		a.e.noteSlowDisk()
+	}
 
 	a.idleTicks++
 	if !a.machine.IsIdle() {

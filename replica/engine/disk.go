@@ -36,6 +36,9 @@ type diskHealth struct {
 	syncTime atomic.Int64 // a time.Duration: the maximum of the recent syncs
 	stalled  atomic.Bool
 	suspect  atomic.Bool // a group has resigned while nothing showed that the disk was the cause
+
+	hung    atomic.Bool  // the store is stalled although the probe succeeds
+	slowFor atomic.Int32 // the ticks for which DiskSlow stays true
 }
 
 // hungAfter returns how long a write may block its group while the disk probe shows fast syncs.

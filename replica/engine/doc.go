@@ -54,6 +54,8 @@
 //	    pending ones directly (detour.go).
 //	E22 A Writer appends at the rate at which its records become durable. Its Turn begins within its patience, and holds
 //	    nothing once the partition is no longer led here (admission.go).
+//	E23 A leader whose own disk holds back a majority transfers its leadership, and gets it back only once it has kept up
+//	    as a follower (slow_disk.go).
 //
 // Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock, credit.mu,
 // distances.mu, admitter.mu, the windows' locks and replicated.leadMu may be taken under replicated.mu. Only a group's lock is held

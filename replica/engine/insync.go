@@ -14,7 +14,7 @@ func (r *replicated) setLeadership(lead Leadership, after *after) {
 	r.leadMu.Lock()
 	defer r.leadMu.Unlock()
 	r.resigned.Store(false)
-	if was := r.lead.Swap(&lead); was.Leading && !lead.Leading && r.e.disk.stalled.Load() {
+	if was := r.lead.Swap(&lead); was.Leading && !lead.Leading && (r.e.disk.stalled.Load() || r.e.disk.hung.Load()) {
 		after.add(r.e.stranded)
 	}
 	if r.e.onLeadership != nil {

@@ -16,9 +16,13 @@ const (
 	rejoinTicks = 10
 	// maxRejoinTicks ends the wait for a broker that stays slow. It is Kafka's leader.imbalance.check.interval.seconds.
 	maxRejoinTicks = 3000
+	// slowRejoinTicks replaces both for a broker whose disk was slow. A late tick sets it back by only rejoinTicks,
+	// because under a full load an equal disk is late now and then.
+	slowRejoinTicks = 600
 )
 
-// rejoining is the brokers that have come back and may still be catching up. Leadership does not return to them automatically.
+// rejoining is the brokers that have come back and may still be catching up, and those that have reported a slow disk.
+// Leadership does not return to them automatically.
 // A transfer blocks writes for several syncs of its target, and those wait behind the backlogs of all other partitions.
 // Clients that meanwhile find no leader back off for seconds.
 type rejoining struct {
@@ -28,9 +32,26 @@ type rejoining struct {
 
 type rejoin struct {
 	node kafkaproto.NodeID
-	age  int // in ticks
-	calm int // the ticks since it was last late
+	age  int  // in ticks
+	calm int  // the ticks since it was last late
+	late bool // since the last tick
+	slow bool
 	held map[*replicated]struct{}
+}
+
+// tick reports whether the broker has rejoined.
+func (x *rejoin) tick() bool {
+	if x.late {
+		x.calm = max(x.calm-rejoinTicks, 0)
+	}
+	x.late = false
+	x.age++
+	x.calm++
+
+	if x.slow {
+		return x.calm >= slowRejoinTicks
+	}
+	return x.calm >= rejoinTicks || x.age >= maxRejoinTicks
 }
 
 func (j *rejoining) indexLocked(n kafkaproto.NodeID) int {
@@ -40,18 +61,39 @@ func (j *rejoining) indexLocked(n kafkaproto.NodeID) int {
 func (j *rejoining) begin(n kafkaproto.NodeID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-
-	if i := j.indexLocked(n); i >= 0 {
-		j.all[i].age, j.all[i].calm = 0, 0
-		return
-	}
-	j.all = append(j.all, &rejoin{node: n, held: make(map[*replicated]struct{})})
+	j.beginLocked(n)
 }
 
-func (j *rejoining) isEmpty() bool {
+func (j *rejoining) noteSlow(n kafkaproto.NodeID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return len(j.all) == 0
+	j.beginLocked(n).slow = true
+}
+
+func (j *rejoining) beginLocked(n kafkaproto.NodeID) *rejoin {
+	if i := j.indexLocked(n); i >= 0 {
+		j.all[i].age, j.all[i].calm = 0, 0
+		return j.all[i]
+	}
+
+	x := &rejoin{node: n, held: make(map[*replicated]struct{})}
+	j.all = append(j.all, x)
+	return x
+}
+
+func (j *rejoining) isSlow(n kafkaproto.NodeID) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	i := j.indexLocked(n)
+	return i >= 0 && j.all[i].slow
+}
+
+// hasReturned reports whether a broker is rejoining only because it has come back.
+func (j *rejoining) hasReturned() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.ContainsFunc(j.all, func(x *rejoin) bool { return !x.slow })
 }
 
 // holds reports whether a group must keep its leadership from a broker. If so, tick returns the group when that changes.
@@ -70,7 +112,7 @@ func (j *rejoining) noteLate(n kafkaproto.NodeID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if i := j.indexLocked(n); i >= 0 {
-		j.all[i].calm = 0
+		j.all[i].late = true
 	}
 }
 
@@ -80,9 +122,7 @@ func (j *rejoining) tick() (released []*replicated) {
 	defer j.mu.Unlock()
 
 	j.all = slices.DeleteFunc(j.all, func(x *rejoin) bool {
-		x.age++
-		x.calm++
-		if x.calm < rejoinTicks && x.age < maxRejoinTicks {
+		if !x.tick() {
 			return false
 		}
 

@@ -59,3 +59,26 @@ func TestLeadershipReturnsAfterTheBrokerHasCaughtUp(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowBrokerRejoinsOnlyIfItIsRarelyLate(t *testing.T) {
+	for lateEvery, rejoins := range map[int]bool{1: false, 5: false, 50: true} {
+		var j rejoining
+		j.noteSlow(2)
+		j.begin(2) // It was down for a moment.
+
+		ticks := 0
+		for ; j.isSlow(2) && ticks < 2*maxRejoinTicks; ticks++ {
+			if j.hasReturned() {
+				t.Fatal("leaders would pause longer for a slow broker")
+			}
+			if ticks%lateEvery == 0 {
+				j.noteLate(2)
+			}
+			j.tick()
+		}
+
+		if j.isSlow(2) == rejoins || ticks < slowRejoinTicks {
+			t.Errorf("late at one tick in %d: slow is %t after %d ticks", lateEvery, j.isSlow(2), ticks)
+		}
+	}
+}

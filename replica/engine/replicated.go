@@ -466,6 +466,7 @@ func (r *replicated) ticked(after *after) {
 		r.lookAtShrunk(after)
 		r.giveUpShipping() // one who is not ready may never be: for want of a replica that needs the files,
 		r.makeWay()        // or of room
+		r.leaveSlowDisk()
 	}
 	if r.g.Role().Ready {
 		r.reconcile()

@@ -73,6 +73,7 @@ func (e *Engine) ticked() {
 func (e *Engine) Tick() {
 	e.tickTurns()
 	e.tickRejoining()
+	e.tickSlowDisk()
 	e.windows.tick()
 	active := e.ticking.list()
 	if e.sched.manual {

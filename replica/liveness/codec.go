@@ -19,7 +19,8 @@ import (
 //	 4  u64  incarnation of the sender
 //	12  u32  number of items
 //	16  beat:    u32 age of the last ended sync, ms | u8 flags: 1 = send a digest, 2 = its disk is
-//	         full, 4 = it does not hear the receiver, 8 = it has a failed link | u64 from | u64 to |
+//	         full, 4 = it does not hear the receiver, 8 = it has a failed link, 16 = its disk is slow |
+//	         u64 from | u64 to |
 //	         optionally u64 free bytes of the disk | u64 its reserve, 0 if not reported |
 //	         optionally u64 wall clock, ms since 1970 |
 //	         optionally u32 uptime, µs | i32 node whose uptime is echoed, or -1 | u32 the echo (roundtrip.go)
@@ -46,11 +47,12 @@ const (
 	kindDigest = 2
 	kindRelay  = 3
 
-	flagWants   = 1 // of a beat
-	flagFull    = 2 // of a beat
-	flagUnheard = 4 // of a beat
-	flagDetours = 8 // of a beat
-	flagLast    = 1 // of a digest part
+	flagWants   = 1  // of a beat
+	flagFull    = 2  // of a beat
+	flagUnheard = 4  // of a beat
+	flagDetours = 8  // of a beat
+	flagSlow    = 16 // of a beat
+	flagLast    = 1  // of a digest part
 
 	itemSameTopic = 1
 	itemResigned  = 2
@@ -85,6 +87,7 @@ type frame struct {
 	timing   timing
 	wants    bool
 	full     bool
+	slow     bool
 	unheard  bool
 	detours  bool
 	from, to uint64
@@ -211,6 +214,7 @@ func (f *frame) header(b []byte) error {
 	f.diskAge = binary.BigEndian.Uint32(rest)
 	f.wants, f.full = rest[4]&flagWants != 0, rest[4]&flagFull != 0
 	f.unheard, f.detours = rest[4]&flagUnheard != 0, rest[4]&flagDetours != 0
+	f.slow = rest[4]&flagSlow != 0
 	f.from, f.to = binary.BigEndian.Uint64(rest[5:]), binary.BigEndian.Uint64(rest[13:])
 	if h >= spaceHeader {
 		f.space = Space{Free: int64(binary.BigEndian.Uint64(b[beatHeader:])), Reserve: int64(binary.BigEndian.Uint64(b[beatHeader+8:]))}
@@ -350,6 +354,9 @@ func (w *writer) beat(disk disk, from, to uint64) []byte {
 	binary.BigEndian.PutUint32(w.buf[commonHeader:], disk.age)
 	if disk.full {
 		w.buf[flagsAt] = flagFull
+	}
+	if disk.slow {
+		w.buf[flagsAt] |= flagSlow
 	}
 	binary.BigEndian.PutUint64(w.buf[commonHeader+5:], from)
 	binary.BigEndian.PutUint64(w.buf[commonHeader+13:], to)

@@ -21,6 +21,7 @@ func (m *Machine) send(now time.Time, p *peer, body []byte) {
 type disk struct {
 	age    uint32
 	full   bool
+	slow   bool
 	space  Space
 	wallMs int64 // the sender's wall clock, which every beat carries too
 	timing timing
@@ -30,6 +31,7 @@ func (m *Machine) disk(now time.Time) disk {
 	return disk{
 		age:    uint32(min(max(now.Sub(m.diskEnded).Milliseconds(), 0), math.MaxUint32)),
 		full:   m.full,
+		slow:   m.slow,
 		space:  m.space,
 		wallMs: now.UnixMilli(),
 		timing: timing{present: true, sent: stampOf(now.Sub(m.began)), node: noEcho},

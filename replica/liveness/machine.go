@@ -48,6 +48,7 @@ type Machine struct {
 	stalled   bool
 	exited    bool
 	full      bool // there is no room for records
+	slow      bool
 	space     Space
 
 	detour detour
@@ -173,6 +174,9 @@ func (m *Machine) DiskWorked(at time.Time) {
 
 // DiskFull tells whether the disk has room for records. Peers hear of it with the next beat.
 func (m *Machine) DiskFull(full bool) { m.full = full }
+
+// DiskSlow sets whether the next beats report that this broker gives up leadership because of a slow disk.
+func (m *Machine) DiskSlow(slow bool) { m.slow = slow }
 
 // DiskSpace sets the free space that the next beats report. It is not reported without a reserve.
 func (m *Machine) DiskSpace(s Space) { m.space = s }

@@ -11,6 +11,7 @@ type Output struct {
 	Send      []Frame
 	Peers     []PeerChange
 	Stalled   []kafkaproto.NodeID // peers that were already down when their disks stalled
+	Slow      []kafkaproto.NodeID // peers that report a slow disk, once for each beat
 	Relayed   []RelayChange
 	Full      []FullChange
 	Space     []PeerSpace

@@ -125,6 +125,9 @@ func (m *Machine) beat(now time.Time, p *peer, f *frame) {
 		}
 		p.stallKnown = p.stallKnown || why == DiskStall
 	}
+	if f.slow {
+		m.out.Slow = append(m.out.Slow, p.node)
+	}
 	if f.full != p.full {
 		p.full = f.full
 		m.out.Full = append(m.out.Full, FullChange{Node: p.node, Full: p.full})

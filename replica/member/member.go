@@ -179,6 +179,9 @@ func (m *Member) handOn(out *liveness.Output) {
 		m.log.Warn("broker stays down because its disk is stalled; check its device", "node", n)
 		m.engine.BrokerStalled(n)
 	}
+	for _, n := range out.Slow {
+		m.engine.BrokerSlow(n)
+	}
 	m.warnOfRelays(out.Relayed)
 	for _, p := range out.Full {
 		m.engine.BrokerFull(p.Node, p.Full)
@@ -232,6 +235,7 @@ func (m *Member) advance() {
 		l.SetIncarnation(incarnation)
 		m.creditRounds(l)
 		l.DiskFull(full)
+		l.DiskSlow(m.engine.DiskSlow())
 		l.DiskSpace(liveness.Space{Free: free, Reserve: reserve})
 		l.Advance(m.o.Clock.Now())
 		m.compareClocks()

@@ -69,7 +69,7 @@ func (n *Node) roundTrips() (all []activity.RoundTrip) {
 // problems states the severity, because a broker of an older release takes an unknown kind from a controller for an error.
 func (w *writeWatch) problems() (all []host.Problem) {
 	l := w.latency()
-	if l.Slowed != nil {
+	if l.Slowed != nil && w.n.store.Stalled() == "" { // A stalled disk is no matter of load, and has its own problem.
 		all = append(all, w.slowedProblem(l.Slowed))
 	}
 	if c := l.CPULimit; c != nil {
@@ -122,8 +122,10 @@ func (w *writeWatch) slowedProblem(s *activity.Slowdown) host.Problem {
 		limit = `the mirror with "sluice mirror alter --throttle"`
 	}
 
-	return host.Problem{
-		Kind: "writes_slowed", Severity: host.Warning, Text: text, Topics: s.Topics,
-		Remedy: `nothing is needed for a temporary load, because light clients go first; otherwise ` + capacity + ", or limit " + limit,
+	remedy := "nothing is needed for a temporary load, because light clients go first; otherwise " + capacity + ", or limit " + limit
+	if w.n.broker.Engine.DiskSlow() {
+		remedy = "check the device, which is much slower than those of the followers; leadership is moving to them"
 	}
+
+	return host.Problem{Kind: "writes_slowed", Severity: host.Warning, Text: text, Topics: s.Topics, Remedy: remedy}
 }

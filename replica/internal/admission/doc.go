@@ -10,6 +10,7 @@
 //	M2  A window that is empty admits a ticket of any size.
 //	M3  Every ticket is granted by its deadline. None is ever rejected.
 //	M4  A log that does not commit leaves the window of its route, and a dropped log leaves both.
+//	M5  A disk counts as slow only after followers have committed several times its rate (comparison.go).
 //
 // The machine is pure: it has no clock, lock or goroutine. Times are on the caller's monotonic clock.
 package admission

@@ -65,6 +65,7 @@ func (m *Machine) Advance(now time.Duration, l *Log, synced, committed kafkaprot
 	for _, t := range l.unsynced[:onDisk] {
 		m.disk.remove(t)
 		m.disk.measure(now, t, m.goal(now, m.disk))
+		m.comparison.synced = max(m.comparison.synced, t.after)
 	}
 	l.unsynced = slices.Delete(l.unsynced, 0, onDisk)
 
@@ -76,6 +77,7 @@ func (m *Machine) Advance(now time.Duration, l *Log, synced, committed kafkaprot
 	for _, t := range l.uncommitted[:onMajority] {
 		t.route.remove(t)
 		t.route.measure(now, t, m.goal(now, t.route))
+		m.comparison.noteCommitted(now, t)
 	}
 	l.uncommitted = slices.Delete(l.uncommitted, 0, onMajority)
 

@@ -57,6 +57,7 @@ type Ticket struct {
 	light     bool
 	class     class
 	grantedAt time.Duration
+	after     int64 // the bytes that the broker had appended then
 	end       kafkaproto.Offset
 }
 
@@ -67,6 +68,8 @@ func (t *Ticket) IsWaiting() bool { return t.waiting }
 type Observation struct {
 	// SyncCost is the duration of a sync that has few bytes.
 	SyncCost time.Duration
+	// Appended counts the bytes of all appends on this broker, also of those without a ticket.
+	Appended int64
 	// Bystander means that a writer for which Meter.IsBystander holds has written since the last tick.
 	Bystander bool
 	// Backlog is the committed bytes that running followers lack.
@@ -90,6 +93,8 @@ type Machine struct {
 	logs     []*Log // includes all that are not idle
 	granted  []*Ticket
 	yielding yielding
+
+	comparison comparison
 
 	delay       time.Duration
 	syncCost    time.Duration
@@ -172,6 +177,7 @@ func (m *Machine) Tick(now time.Duration, o Observation) {
 	m.yielding.tick(now, o, slowed && lasted > loadGap)
 	m.queue.tick()
 	m.isolateStuck(now)
+	m.compare(now, o.Appended)
 	m.force(now, func(t *Ticket) bool { return now >= t.Deadline })
 	m.grant(now)
 
@@ -212,7 +218,6 @@ func (m *Machine) goal(now time.Duration, w *window) time.Duration {
 }
 
 func (m *Machine) windowOf(now time.Duration, r Route) *window {
-	m.disk.touch(now)
 	if r.ID == 0 {
 		return nil
 	}
@@ -223,13 +228,13 @@ func (m *Machine) windowOf(now time.Duration, r Route) *window {
 		m.routes[r.ID] = w
 	}
 	w.roundTrip = r.RoundTrip
-	w.touch(now)
+	w.usedAt = now
 	return w
 }
 
 func (m *Machine) isReady(now time.Duration, t *Ticket) bool {
 	switch {
-	case m.yielding.paused && t.route != nil, !m.disk.hasRoom():
+	case m.yielding.paused && t.route != nil, !m.disk.hasRoom() && !m.comparison.covers(now, t):
 		return false
 	case t.route == nil:
 		return true
@@ -246,6 +251,7 @@ func (m *Machine) hasRoomForLight(t *Ticket) bool {
 func (m *Machine) take(now time.Duration, t *Ticket) {
 	t.granted = true
 	t.grantedAt = now
+	t.after = m.comparison.appended
 	t.Writer.hasWritten = true
 	t.Writer.grantedAt = now
 	m.yielding.written += t.Size
@@ -258,7 +264,7 @@ func (m *Machine) take(now time.Duration, t *Ticket) {
 // grant serves the queue while there is room.
 func (m *Machine) grant(now time.Duration) {
 	m.countWait(now)
-	for !m.queue.isEmpty() && m.disk.hasRoom() {
+	for !m.queue.isEmpty() && (m.disk.hasRoom() || m.comparison.route != nil) {
 		t := m.queue.first(func(t *Ticket) bool { return m.isReady(now, t) })
 		if t == nil {
 			return

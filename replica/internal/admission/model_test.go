@@ -20,6 +20,7 @@ type hardware struct {
 	disk, link float64
 	sync       time.Duration
 	distance   time.Duration // half of its round trip to a broker without any
+	burst      time.Duration // the idle time that its disk saves up, as a throttled volume does
 }
 
 // world is brokers with disks that commit in rounds, links, and clients. Every broker has a replica of each partition.
@@ -40,9 +41,12 @@ type broker struct {
 
 	dirty      []write // for the next round
 	syncing    bool
+	diskFreeAt time.Duration
 	linkFreeAt time.Duration
 	down       bool
 	bystander  bool
+	appended   int64
+	slowAt     time.Duration // when its disk was first found slow
 }
 
 type write struct {
@@ -123,7 +127,7 @@ func (w *world) wake() {
 }
 
 func (w *world) tick(b *broker) {
-	o := Observation{SyncCost: b.sync, Bystander: b.bystander, WallMs: w.now.Milliseconds()}
+	o := Observation{SyncCost: b.sync, Appended: b.appended, Bystander: b.bystander, WallMs: w.now.Milliseconds()}
 	for _, p := range b.partitions {
 		least := p.committed
 		for _, follower := range w.brokers {
@@ -136,6 +140,9 @@ func (w *world) tick(b *broker) {
 
 	b.bystander = false
 	b.machine.Tick(w.now, o)
+	if b.machine.FoundDiskSlow() && b.slowAt == 0 {
+		b.slowAt = w.now
+	}
 	w.after(TickEvery, func() { w.tick(b) })
 }
 
@@ -252,6 +259,7 @@ func (w *world) sendBacklog(p *partition, to *broker) {
 }
 
 func (w *world) write(b *broker, x write) {
+	b.appended += x.size
 	b.dirty = append(b.dirty, x)
 	if !b.syncing {
 		w.round(b)
@@ -272,8 +280,9 @@ func (w *world) round(b *broker) {
 		bytes += x.size
 	}
 
-	took := (b.sync.Seconds() + float64(bytes)/b.disk) * (0.9 + 0.2*w.random.Float64())
-	w.after(seconds(took), func() {
+	varied := 0.9 + 0.2*w.random.Float64()
+	b.diskFreeAt = max(b.diskFreeAt, w.now-b.burst) + seconds(varied*float64(bytes)/b.disk)
+	w.after(max(b.diskFreeAt-w.now, 0)+seconds(varied*b.sync.Seconds()), func() {
 		for _, x := range writes {
 			x.done()
 		}

@@ -59,14 +59,6 @@ func (w *window) hasRoom() bool {
 
 func (w *window) hasRoomForLight(t *Ticket) bool { return w.light[t.class] < w.limit/2 }
 
-// touch starts a new period after a pause, which would lower the measured rate.
-func (w *window) touch(now time.Duration) {
-	if w.used == 0 && now-w.usedAt > minPeriod {
-		w.period = period{start: now}
-	}
-	w.usedAt = now
-}
-
 func (w *window) add(t *Ticket) {
 	w.used += t.Size
 	if t.light {

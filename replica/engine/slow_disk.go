@@ -1,0 +1,70 @@
+package engine
+
+import (
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/group"
+)
+
+// A leader admits writes at the rate of its own disk, so one bad volume would hold back a majority that is well. The disk
+// probe does not notice a volume that is merely slow, nor a hung one that holds only the write-ahead log:
+//
+//	admission finds the disk slow ─┬─► a leader whose followers commit without it transfers its leadership
+//	a commit round is stalled ─────┘   the heartbeats say so, and the other brokers give none back (rejoining.go)
+
+// slowTicks is how long a disk counts as slow after the last evidence. It is short, because the other brokers then keep
+// the partitions, and one of an earlier release would return them regardless.
+const slowTicks = returnTicks
+
+// DiskSlow reports whether this broker is giving up leadership because its disk holds back its followers.
+func (e *Engine) DiskSlow() bool { return e.disk.slowFor.Load() > 0 }
+
+// BrokerSlow reports that DiskSlow is true on another broker. Each of its heartbeats repeats that.
+func (e *Engine) BrokerSlow(n kafkaproto.NodeID) { e.rejoining.noteSlow(n) }
+
+func (e *Engine) noteSlowDisk() {
+	if e.disk.slowFor.Swap(slowTicks) <= 0 {
+		e.log.Warn("the disk is much slower than those of the followers; leadership moves to them, " +
+			"and returns once this broker keeps up; check the device")
+	}
+}
+
+// tickSlowDisk leaves a disk that fails its probe to the elections of the other brokers.
+func (e *Engine) tickSlowDisk() {
+	hung := e.store.Stalled() != "" && !e.disk.stalled.Load()
+	e.disk.hung.Store(hung)
+	if !hung && e.DiskSlow() {
+		e.disk.slowFor.Add(-1)
+	}
+}
+
+// leaveSlowDisk requires a commit that this replica has not synced, which proves that a majority works without this
+// disk. The caller holds mu and leads.
+func (r *replicated) leaveSlowDisk() {
+	e := r.e
+	hung := e.disk.hung.Load()
+	if !hung && !e.DiskSlow() {
+		return
+	}
+
+	eligible := func(m Replica) bool { return r.mayReturnTo(m) && !e.isStopping(m.Node) }
+	trails := r.g.Commit() > r.progressOf(r.self).Match
+	if !trails || r.ticks < r.wayAt || r.firstReady(r.target, eligible) == 0 {
+		return
+	}
+
+	if hung {
+		e.noteSlowDisk()
+	}
+	r.wayAt = r.ticks + wayTicks
+	e.inTurn(r, func(g *group.Group) bool {
+		if !g.Role().Leading {
+			return false
+		}
+
+		to := r.firstReady(r.target, eligible)
+		if to != 0 {
+			g.TransferLeader(to)
+		}
+		return to != 0
+	})
+}
