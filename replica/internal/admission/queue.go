@@ -8,12 +8,8 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
-const (
-	// maxCredit is how far a writer or a user can be from its fair share. It covers the largest batch of a default client.
-	maxCredit = 1<<20 + 128<<10
-	// firstCredit is what a new writer has beyond its first ticket. It is small, because a load may have hundreds.
-	firstCredit = 16 << 10
-)
+// maxCredit is how far a writer or a user can be from its fair share. It covers the largest batch of a default client.
+const maxCredit = 1<<20 + 128<<10
 
 // share is a position in a fair queue. A queue's own position is the number of bytes that each member would have got if
 // all had always been waiting. A member that is behind it has credit.
@@ -61,7 +57,7 @@ func (q *queue) enter(now time.Duration, t *Ticket) {
 	}
 	if t.Writer.user != u {
 		t.Writer.user = u
-		t.Writer.share = share{u.writers.served - t.Size - firstCredit}
+		t.Writer.share = share{u.writers.served - t.Size}
 	}
 
 	u.usedAt = now
