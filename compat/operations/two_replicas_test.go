@@ -1,11 +1,17 @@
 package operations
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // TestTwoReplicasTolerateOneFailureOnBinary fails each replica in turn.
@@ -38,6 +44,58 @@ func TestTwoReplicasTolerateOneFailureOnBinary(t *testing.T) {
 	s.Brokers[1].Kill()
 	s.Holds("t", 0, 200)
 	s.Holds("orders", 0, 200)
+}
+
+// The throttled copy to broker 3 takes five minutes. Meanwhile the replica that stays restarts, or the one that leaves.
+func TestTwoReplicasRejoinDuringAThrottledReassignment(t *testing.T) {
+	for restarted, other := range map[int]int{1: 2, 2: 1} {
+		t.Run(fmt.Sprint("broker ", restarted), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := emptySite(t, 3, noBalancer, "sluice.balancer.bytes.per.second=20000")
+				s.placeTopic("t", "1,2")
+				client := s.Connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
+				for _, number := range site.Numbers(100, 200) {
+					record := &kgo.Record{Topic: "t", Key: make([]byte, 60_000), Value: []byte(number)}
+					s.Must(client.ProduceSync(t.Context(), record).FirstErr())
+				}
+
+				s.Sluice("partition move t/0 --to 1,3")
+				time.Sleep(time.Second)
+				s.Stop(restarted)
+				s.Produce("t", 200, 300)
+				s.Start(restarted)
+				time.Sleep(30 * time.Second)
+
+				topics, err := kadm.NewClient(client).ListTopics(t.Context(), "t")
+				s.Must(err)
+				if p := topics["t"].Partitions[0]; len(p.ISR) != 2 || len(p.Replicas) != 3 {
+					t.Fatalf("the ISR of %v is %v", p.Replicas, p.ISR)
+				}
+
+				s.Brokers[other-1].Kill()
+				s.Produce("t", 300, 400)
+				s.Start(other)
+				s.Sluice("config set broker sluice.balancer.bytes.per.second=50MB")
+				s.Sluice("partition move t/0 --to 1,3 --wait")
+				s.Holds("t", 0, 400)
+			})
+		})
+	}
+}
+
+// The new replica catches up while the leader shuts down. It would not be eligible in time to continue alone.
+func TestTwoReplicasSurviveAStopAtTheEndOfAReassignment(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 3, noBalancer)
+		s.placeTopic("t", "1,2")
+		s.Sluice("partition move t/0 --to 1,3")
+		s.Stop(1)
+		s.Produce("t", 100, 200)
+
+		s.Start(1)
+		s.Sluice("partition move t/0 --to 1,3 --wait")
+		s.Holds("t", 0, 200)
+	})
 }
 
 func TestTwoReplicasNeverContinueOnLostState(t *testing.T) {

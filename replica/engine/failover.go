@@ -228,6 +228,9 @@ func (r *replicated) mayChangeVoters(promote []uint64) bool {
 	if r.failover.Version == 0 {
 		return true
 	}
+	if r.g.Peer() != 0 && r.e.isStopping(r.e.self) && r.wants(r.self) { // A new peer would not be eligible in time.
+		return false
+	}
 	return !slices.ContainsFunc(slices.Concat(promote, []uint64{r.g.Peer()}), func(id uint64) bool {
 		node, known := r.nodes[id]
 		return known && (r.e.isDead(node) || r.e.isStopping(node) || r.followers.get(id).unfit ||

@@ -43,7 +43,7 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 //	files for what is long written, where that is much (files.go)
 //	      |
 //	add what is missing, as learners
-//	      | caught up
+//	      | caught up; a learner that the partition had before does not wait for the added ones (restore.go)
 //	one joint change: learners become voters, voters that are to be learners do so, who is not in the
 //	target goes
 //	      | applied
@@ -55,9 +55,6 @@ func (r *replicated) reconcile() {
 	conf := r.g.Conf()
 	if len(conf.VotersOutgoing) > 0 || len(r.target) == 0 || r.awaitsPlace() || r.g.Excluded() != 0 {
 		return // a joint change is on its way
-	}
-	want := func(id uint64) bool {
-		return slices.ContainsFunc(r.target, func(m Replica) bool { return m.ID == id })
 	}
 	var promote, demote []uint64
 	for _, m := range r.target {
@@ -78,20 +75,17 @@ func (r *replicated) reconcile() {
 		}
 	}
 	if !r.caughtUp(promote) || !r.mayChangeVoters(promote) {
+		r.restoreVoters(conf, promote)
 		return
 	}
-	mayVote := want(r.self) && !slices.Contains(demote, r.self)
-	leaving, waits := r.removable(slices.DeleteFunc(slices.Concat(conf.Voters, conf.Learners), want))
+	mayVote := r.wants(r.self) && !slices.Contains(demote, r.self)
+	leaving, waits := r.removable(slices.DeleteFunc(slices.Concat(conf.Voters, conf.Learners), r.wants))
 	if next := r.successor(); !mayVote && len(promote) == 0 && next != 0 && !waits {
 		// Who is to stay leads before anybody goes: the leader's broker may stop any moment.
 		r.g.TransferLeader(next)
 		return
 	}
-	var changes []pb.ConfChangeSingle
-	for _, id := range promote {
-		r.followers.edit(id).setCaughtAt(r.ticks) // At a distance, lookAtLag would see that only after the promotion.
-		changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeAddNode, NodeID: id})
-	}
+	changes := r.promotions(promote)
 	for _, id := range demote {
 		if id != r.self {
 			changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeAddLearnerNode, NodeID: id})
@@ -114,6 +108,20 @@ func (r *replicated) reconcile() {
 			r.e.onPlaced(r.p, slices.Clone(r.target))
 		}
 	}
+}
+
+// wants reports whether a replica is in the target.
+func (r *replicated) wants(id uint64) bool {
+	return slices.ContainsFunc(r.target, func(m Replica) bool { return m.ID == id })
+}
+
+// promotions returns the changes that make voters of learners that have caught up.
+func (r *replicated) promotions(ids []uint64) (changes []pb.ConfChangeSingle) {
+	for _, id := range ids {
+		r.followers.edit(id).setCaughtAt(r.ticks) // At a distance, lookAtLag would see that only after the promotion.
+		changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeAddNode, NodeID: id})
+	}
+	return changes
 }
 
 // removable returns the unwanted replicas that Options.MayRemove releases, and whether others must stay.

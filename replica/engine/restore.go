@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -14,16 +16,13 @@ const gainFactor = 2
 type reassignment struct {
 	adding   []uint64
 	existing []kafkaproto.NodeID
+	damaged  bool // a replica is lost or being rebuilt
 }
 
-// reassignmentOf returns no added replicas if one of the others is lost or being rebuilt.
 func reassignmentOf(s *Spec) *reassignment {
-	var a reassignment
-	if len(s.Lost)+len(s.Healing) > 0 {
-		return &a
-	}
+	a := reassignment{damaged: len(s.Lost)+len(s.Healing) > 0}
 	for _, m := range s.Replicas {
-		if m.isIn(s.Adding) {
+		if m.isIn(s.Adding) && !m.isIn(s.Healing) {
 			a.adding = append(a.adding, m.ID)
 		} else {
 			a.existing = append(a.existing, m.Node)
@@ -36,7 +35,46 @@ func reassignmentOf(s *Spec) *reassignment {
 // except one that is added while all others are available.
 func (r *replicated) restores(id uint64) bool {
 	a := r.reassignment.Load()
-	return a == nil || !slices.Contains(a.adding, id) || slices.ContainsFunc(a.existing, r.e.isDead)
+	return a == nil || a.damaged || !slices.Contains(a.adding, id) || slices.ContainsFunc(a.existing, r.e.isDead)
+}
+
+// restoreVoters promotes the learners that the partition had before its reassignment, while the added ones are not ready.
+// Those may be throttled or down, and the ISR must not wait for them. wanted are all learners that are to become voters.
+// The caller holds mu and leads.
+func (r *replicated) restoreVoters(conf pb.ConfState, wanted []uint64) {
+	a := r.reassignment.Load()
+	if a == nil || len(a.adding) == 0 {
+		return
+	}
+
+	added := func(id uint64) bool { return slices.Contains(a.adding, id) }
+	promote := slices.DeleteFunc(slices.Clone(wanted), added)
+	if len(promote) == 0 && r.failover.Version != 0 && len(conf.Voters) == 1 {
+		promote = r.demotedPeer(conf, added)
+	}
+	if len(promote) == 0 || !r.caughtUp(promote) || !r.mayChangeVoters(promote) {
+		return
+	}
+
+	changes := r.promotions(promote)
+	for _, id := range conf.Voters { // A rebuilt replica takes the place of its predecessor, or it would raise the quorum.
+		_, known := r.nodes[id]
+		if !known && !r.wants(id) && id != r.self {
+			changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeRemoveNode, NodeID: id})
+		}
+	}
+	r.change(changes...)
+}
+
+// demotedPeer returns the leaving replica that a two-replica failover has demoted, if any. It is the second copy until the
+// reassignment ends. A learner whose addition was canceled is younger.
+func (r *replicated) demotedPeer(conf pb.ConfState, added func(uint64) bool) []uint64 {
+	for _, id := range slices.Sorted(slices.Values(conf.Learners)) {
+		if _, known := r.nodes[id]; known && !added(id) {
+			return []uint64{id}
+		}
+	}
+	return nil
 }
 
 // transfer applies the leader's throttle to the data for one replica. It is not safe for concurrent use.

@@ -87,3 +87,31 @@ func TestRestoringPrecedesReassignments(t *testing.T) {
 		t.Errorf("in 100 s at 1000 bytes per second, reassignments got %d bytes and restoring replicas %d", reassigned, restored)
 	}
 }
+
+// TestRebuiltReplicaDoesNotWaitForAReassignment rebuilds the replica on broker 3 while the copy to broker 4 cannot advance.
+func TestRebuiltReplicaDoesNotWaitForAReassignment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFabric(t, 5)
+		defer f.close()
+		first := []uint64{10, 20, 30}
+		f.open(Spec{Replicas: on(1, 2, 3), First: first})
+		p := f.leader()
+		mustCommit(t, p, "before")
+
+		// Broker 5 stands for broker 3 with a new disk.
+		f.isolate(3, true)
+		f.isolate(4, true)
+		f.open(Spec{Replicas: on(1, 4, 5, 2), Adding: on(4, 5), Healing: on(5), Removing: on(2), First: first})
+		time.Sleep(30 * time.Second)
+		if voters := slices.Sorted(slices.Values(p.Members().Voters)); !slices.Equal(voters, []uint64{10, 20, 50}) {
+			t.Fatalf("the voters are %v", voters)
+		}
+
+		f.isolate(2, true)
+		mustCommit(t, p, "with the rebuilt replica")
+
+		f.isolate(2, false)
+		f.isolate(4, false)
+		wantPlaced(t, f, 1, on(1, 4, 5))
+	})
+}
