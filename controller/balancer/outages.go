@@ -8,11 +8,15 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// returnLasts is how long a broker that was lost may fill its disk with the replicas that move back. At the default throttle,
+// 16 TB take two days.
+const returnLasts = 7 * 24 * time.Hour
+
 // outages is what this node has seen of the brokers since it started. Nodes that are not the active controller keep it
 // too, so that a new controller does not begin to wait for a lost broker again.
 type outages struct {
 	fenced   map[kafkaproto.NodeID]time.Time // since when
-	returned map[kafkaproto.NodeID]bool      // after it was lost, and no node has been removed since it was fenced
+	returned map[kafkaproto.NodeID]time.Time // after it was lost; zero if not, or if a node has been removed since it was fenced
 	outlived map[kafkaproto.NodeID]bool      // is fenced, and a node has been removed meanwhile
 }
 
@@ -20,7 +24,7 @@ type outages struct {
 func (o *outages) see(now time.Time, img *meta.Image, lostAfter time.Duration) {
 	next := outages{
 		fenced:   make(map[kafkaproto.NodeID]time.Time),
-		returned: make(map[kafkaproto.NodeID]bool),
+		returned: make(map[kafkaproto.NodeID]time.Time),
 		outlived: make(map[kafkaproto.NodeID]bool),
 	}
 
@@ -39,7 +43,15 @@ func (o *outages) see(now time.Time, img *meta.Image, lostAfter time.Duration) {
 		if n.Fenced {
 			next.fenced[n.ID], next.outlived[n.ID] = since, outlived
 		}
-		next.returned[n.ID] = !outlived && (o.returned[n.ID] || (wasFenced && !n.Fenced && now.Sub(since) >= lostAfter))
+
+		switch {
+		case outlived:
+			next.returned[n.ID] = time.Time{}
+		case wasFenced && !n.Fenced && now.Sub(since) >= lostAfter:
+			next.returned[n.ID] = now
+		default:
+			next.returned[n.ID] = o.returned[n.ID]
+		}
 	}
 	*o = next
 }
@@ -51,6 +63,8 @@ func (o *outages) describe(now time.Time, brokers []placement.Broker) {
 		if b.Fenced {
 			b.Away = now.Sub(o.fenced[b.ID])
 		}
-		b.Returned = o.returned[b.ID]
+
+		at := o.returned[b.ID]
+		b.Returned = !at.IsZero() && now.Sub(at) < returnLasts
 	}
 }

@@ -151,6 +151,10 @@ func TestOnlyALostBrokerCountsAsReturned(t *testing.T) {
 		t.Errorf("%+v", brokers)
 	}
 
+	if w.brokers[1].core.outages.describe(w.now.Add(returnLasts), brokers); brokers[0].Returned {
+		t.Error("the return never expires")
+	}
+
 	w.do(meta.UnregisterBroker{ID: 3})
 	w.brokers[1].core.outages.see(w.now, w.image, time.Minute)
 	if w.brokers[1].core.outages.describe(w.now, brokers); brokers[0].Returned {
