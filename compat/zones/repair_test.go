@@ -130,7 +130,7 @@ func TestDrainWarnsAndStopsBeforeADiskIsFull(t *testing.T) {
 		s := leaderStart(t, []string{"a", "b", "c"}, repairSettings...)
 		s.Sluice("topic create orders -p 6 -r 2 -c min.insync.replicas=2")
 		s.fill("orders", 6, 8)
-		s.leaveFree(2600<<10, 1, 2)
+		s.leaveFree(3100<<10, 1, 2)
 		s.Sluice("config set broker sluice.balancer.bytes.per.second=10000")
 		time.Sleep(10 * time.Second)
 
@@ -153,6 +153,52 @@ func TestDrainWarnsAndStopsBeforeADiskIsFull(t *testing.T) {
 		s.leaveFree(1<<30, 1)
 		s.Sluice("cluster drain 3 --wait")
 		cleared()
+	})
+}
+
+// Brokers 1 and 2 each store 4 MiB and lack two partitions of 1 MiB. The second one would leave them 9 % free.
+func TestDrainThatDoesNotFitKeepsTheFloor(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := leaderStart(t, []string{"a", "b", "c"}, repairSettings...)
+		s.Sluice("topic create orders -p 6 -r 2 -c min.insync.replicas=2")
+		s.fill("orders", 6, 8)
+		s.leaveFree(2650<<10, 1, 2)
+		time.Sleep(10 * time.Second)
+
+		const warning = `warning: 2 partitions cannot leave broker 3: .* add a broker or disk space \(2\.\d MiB\)`
+		if r := s.Try("cluster drain 3 --wait"); r.Status != 4 || !regexp.MustCompile(warning).MatchString(r.Stderr) {
+			t.Fatalf("the drain gives %+v", r)
+		}
+
+		cleared := s.Problem("repair_lacks_space")
+		s.Await(`replicas stay on draining brokers.* add a broker with at least 1\d\.\d MB free, or lower`, "cluster health")
+		time.Sleep(time.Minute)
+		s.awaitCount("orders", 2, isOn(3))
+
+		s.Sluice("config set broker sluice.balancer.min.free.percent=5")
+		s.awaitCount("orders", 0, isOn(3))
+		cleared()
+	})
+}
+
+// Broker 4 stores 3 MiB, and has room for one of the three partitions of 1 MiB in its rack's other broker.
+func TestDrainWarnsBeforeItSharesARack(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := leaderStart(t, []string{"a", "b", "c", "a", "b"}, repairSettings...)
+		s.Sluice("topic create orders -p 6 -r 3")
+		s.Sluice("cluster rebalance --wait")
+		s.awaitCount("orders", 3, isOn(4))
+		s.fill("orders", 6, 8)
+		s.leaveFree(2600<<10, 4)
+		time.Sleep(10 * time.Second)
+
+		const warning = `warning: the drain puts more replicas of 2 partitions into one rack`
+		if r := s.Try("cluster drain 1 --wait"); r.Status != 0 || !regexp.MustCompile(warning).MatchString(r.Stderr) {
+			t.Fatalf("the drain gives %+v", r)
+		}
+
+		s.awaitCount("orders", 4, isOn(4))
+		s.fill("orders", 6, 2)
 	})
 }
 

@@ -199,7 +199,7 @@ var netKeys = []Key{
 	{
 		Name: MinFreeKey, Type: Int, Default: "20", Valid: between(0, 90), Ours: true, Update: Anywhere, FeatureLevel: 12,
 		Doc: "The percentage of a disk that stays free for producers when the replicas of a lost broker are re-replicated. " +
-			"A drain leaves a quarter of it if it can then finish. Set it cluster-wide.",
+			"A drain may leave half of it if it can then finish. Set it cluster-wide.",
 	},
 	{
 		Name: "sluice.balancer.traffic.enable", Type: Bool, Default: "true", Ours: true,

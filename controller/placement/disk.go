@@ -208,8 +208,17 @@ func (w *work) toShed(n *node) (best *part, to *node) {
 // refuge finds a broker for p's replica on from. It must be known not to be filling afterwards.
 func (w *work) refuge(p *part, from *node) *node {
 	return w.replacement(p, p.Replicas, slices.Index(p.Replicas, from.ID), func(n *node) bool {
-		return n.Disk.known() && n.holds(p, fillingBelow) && w.racksAllow(p, from, n)
+		return n.Disk.known() && n.holds(p, fillingBelow) && w.racksAllow(p, from, n) && !w.tradesRacks(p, from, n)
 	})
+}
+
+// tradesRacks reports whether a move would give up p's only replica in one rack for another rack, while two replicas share
+// a third. One of those two should move instead, because the first rack may be too full to get its replica back.
+func (w *work) tradesRacks(p *part, from, to *node) bool {
+	besideSource := func(id kafkaproto.NodeID) bool {
+		return id != from.ID && w.byID[id] != nil && w.byID[id].rackOf == from.rackOf
+	}
+	return from.rackOf != to.rackOf && w.shared(p.Replicas) > 0 && !slices.ContainsFunc(p.Replicas, besideSource)
 }
 
 // shedLeaders gives the partitions of a broker that cannot shed replicas another preferred leader, so that producers

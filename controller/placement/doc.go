@@ -70,9 +70,10 @@
 //	L10 Limits apply to each sender and each receiver. A copy that is overdue, or whose broker is away, does not count.
 //	    A repair may exceed a broker's limits while that broker has no other, and a drain while it has neither kind.
 //	L11 A repair or drain leaves Limits.MinFree of its destination free, with all copies under way counted. A coordinator's
-//	    topic leaves a quarter of that, and so does a drain if all of it then fits (drain_room.go). A repair that keeps the
-//	    racks may make its destination as full as its peers, and a tenth fuller if that broker can take all that the lost
-//	    one still has (stand_in.go). Neither rule needs a history. Such a copy is stopped at half of its floor.
+//	    topic leaves a quarter of that. A drain leaves half if only that lets all of it end, or keep the racks (drain_room.go).
+//	    A repair or such a drain that keeps the racks may make its destination as full as its peers. A broker that can take all
+//	    that a lost one still has may become a tenth fuller, but keeps that half (stand_in.go).
+//	    No rule needs a history. Such a copy is stopped at half of its floor.
 //	    A copy for balance keeps the floor, or leaves its destination no fuller than its source was.
 //	L12 Each broker's partitions of a topic have different second replicas, as far as their followers permit. The
 //	    followers of a partition that does not move anyway are reordered only if it is AsPlaced.

@@ -18,26 +18,38 @@ const (
 	drainFitsNot                     // to Limits.MinFree
 )
 
-// repackBelow is the part of Limits.MinFree at which a drain counts as having filled a disk.
-const repackBelow = 0.75
+const (
+	// repackBelow is the part of Limits.MinFree at which a drain counts as having filled a disk.
+	repackBelow = 0.75
+	// drainMargin is the part of the space between Limits.MinFree and lowerFloor that a drain keeps for growth while it runs.
+	drainMargin = 0.2
+)
 
 func (w *work) draining(id kafkaproto.NodeID) bool {
 	n := w.byID[id]
 	return n != nil && n.Draining
 }
 
-// drainFloor sinks from the lowest floor towards the share at which a copy is stopped, as the disk fills below
-// Limits.MinFree. A drain that just fitted thus still ends if the partitions have grown a little.
-func (w *work) drainFloor(to *node) float64 {
-	return lowestFloor * (stopBelow*w.limits.MinFree + (1-stopBelow)*min(to.standing.free, w.limits.MinFree))
+// drainFloor is the free share that a drain leaves on a disk that has the share free now. It sinks to lowerFloor as the
+// disk fills. A drain that just fitted thus still ends if the partitions have grown a little.
+func (w *work) drainFloor(free float64) float64 {
+	limit := lowerFloor * w.limits.MinFree
+	return limit + drainMargin*max(min(free, w.limits.MinFree)-limit, 0)
 }
 
-// queueWithinRoom queues the evacuations. A drain goes below Limits.MinFree only if all of it fits, because full disks
-// are a price that is worth paying only for an empty broker.
+// queueWithinRoom queues the evacuations. A drain goes below Limits.MinFree only if all of it then fits, and only if
+// it would otherwise not end or not keep the racks. Full disks are too high a price for a part of either.
 func (w *work) queueWithinRoom(all []evacuation) leftovers {
 	left := w.queueEvacuations(all, drainFits)
 	if w.limits.MinFree <= 0 {
 		return left
+	}
+
+	if !left.drainLacksSpace && w.drainCrowds() && w.sharesRacks() {
+		if roomy := w.queueEvacuations(all, drainFitsNot); !roomy.drainLacksSpace {
+			return roomy
+		}
+		left = w.queueEvacuations(all, drainFits)
 	}
 
 	// The order of the copies can spoil a tight fit. A drain that has begun to fill a disk therefore tries a denser packing.
@@ -58,6 +70,24 @@ func (w *work) queueWithinRoom(all []evacuation) leftovers {
 	return w.queueEvacuations(all, drainFits)
 }
 
+// drainCrowds reports whether a queued drain leaves its destination less than Limits.MinFree.
+func (w *work) drainCrowds() bool {
+	crowded := func(id kafkaproto.NodeID) bool {
+		n := w.byID[id]
+		return !n.keeps(w.limits.MinFree, n.Disk.Free, 0)
+	}
+	return slices.ContainsFunc(w.queue, func(q queued) bool {
+		return slices.ContainsFunc(q.from, w.draining) && slices.ContainsFunc(missing(q.to, q.from), crowded)
+	})
+}
+
+// sharesRacks reports whether a partition has more replicas in one rack than the racks force. Those that have moved count
+// too, so that every plan of a drain decides alike.
+func (w *work) sharesRacks() bool {
+	needless := w.needlessSharing()
+	return slices.ContainsFunc(w.parts, func(p *part) bool { return needless(p.Replicas) })
+}
+
 // fitForEvacuation rates a broker for the replica that p has on a leaving one.
 func (w *work) fitForEvacuation(p *part, replicas []kafkaproto.NodeID, from kafkaproto.NodeID, to *node, room drainRoom) fit {
 	floor := w.floor(p, replicas, from, to)
@@ -66,7 +96,7 @@ func (w *work) fitForEvacuation(p *part, replicas []kafkaproto.NodeID, from kafk
 		return asRepair
 	}
 
-	asDrain := w.fit(to, p, min(floor, w.drainFloor(to)))
+	asDrain := w.fit(to, p, min(floor, w.drainFloor(to.standing.free), w.repairFloor(replicas, from, to)))
 	switch room {
 	case drainFitsSurely:
 		if asDrain == fitsPerhaps {

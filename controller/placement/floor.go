@@ -8,7 +8,9 @@ import (
 
 // These are parts of Limits.MinFree (L11).
 const (
-	// lowestFloor applies to a coordinator's topic, and is the limit for a drain and for the replacement of a lost broker.
+	// lowerFloor is the limit for a drain and for the replacement of a lost broker, unless their peers are fuller.
+	lowerFloor = 0.5
+	// lowestFloor applies to a coordinator's topic, and to a broker that becomes as full as its peers.
 	lowestFloor = 0.25
 	// stopBelow is the part of its floor at which a copy is stopped. The distance keeps it from starting again.
 	stopBelow = 0.5
@@ -125,7 +127,10 @@ func (w *work) overfilled(p *part) *node {
 		for _, leaving := range p.Removing {
 			floor = min(floor, w.floor(p, p.Replicas, leaving, n))
 		}
-		if !p.Automatic || slices.ContainsFunc(p.Removing, w.draining) {
+		if slices.ContainsFunc(p.Removing, w.draining) {
+			floor = min(floor, lowerFloor*w.limits.MinFree, w.boundedFloor(n.standing.peersFree))
+		}
+		if !p.Automatic {
 			floor = w.boundedFloor(0)
 		}
 		if !n.Fenced && !n.keeps(stopBelow*floor, n.reportedFree, 0) {

@@ -53,7 +53,7 @@ type Limits struct {
 	// Peers is from how many brokers a broker receives at once, and to how many it sends, apart from small copies. Each
 	// sender has a throttle, so this bounds the receiver's rate. 0 means no limit.
 	Peers int
-	// MinFree is the share of a disk that a repair leaves free for producers. A drain that can finish leaves a quarter of that.
+	// MinFree is the share of a disk that a repair leaves free for producers. A drain that can finish may leave half of that.
 	MinFree float64
 
 	Reorders int // changes of the preferred leader at once: they copy nothing
@@ -227,6 +227,8 @@ type Plan struct {
 	Unplaced []Unplaced
 	// Crowded are the brokers that repairs and drains, also those that wait, leave with less than Limits.MinFree.
 	Crowded []Crowded
+	// SharingRacks counts the partitions of which those repairs and drains put more replicas into one rack, for lack of space.
+	SharingRacks int
 }
 
 // Unplaced is a partition for which no broker has the disk space.

@@ -30,17 +30,19 @@ type production struct {
 
 	// failsOver makes a new controller take over every few hours.
 	failsOver bool
-	// warned means that a drain has fitted only below the floor, which the operator is told.
-	warned bool
+	// failedOver means that the controller has no report of the disks of fenced brokers.
+	failedOver bool
 
 	// These are since the last call of run.
 	sent, received map[kafkaproto.NodeID]float64
+	couldSend      map[kafkaproto.NodeID]bool
 	largest        float64
 	evacuatedAt    time.Duration
 }
 
-// drawProduction draws 3 to 30 brokers with disks of 1 to 16 TB, the fullest of which is 30 to 85 % full.
-func drawProduction(t tb, d dice, racks int) *production {
+// drawProduction draws 3 to 30 brokers with disks of 1 to 16 TB, the fullest of which is 30 to 85 % full. Each topic has one of
+// the replication factors, as far as the brokers can lose one.
+func drawProduction(t tb, d dice, racks int, factors []int) *production {
 	brokers := []int{4, 6, 6, 7, 9, 12, d.between(3, 30)}[d.IntN(7)]
 	if racks > 0 {
 		brokers -= brokers % racks
@@ -53,9 +55,10 @@ func drawProduction(t tb, d dice, racks int) *production {
 	m.grow("__consumer_offsets", 12, 3, 100*mib, 0)
 	for left := disk * fill * float64(brokers); left > 0; {
 		size := min(200e9, disk/15) / math.Pow(8, d.Float64())
-		count := min(brokers*d.between(1, 3), int(left/size/3)+1)
-		m.grow(fmt.Sprint("t", m.topics), count, 3, int64(size), 0)
-		left -= 3 * size * float64(count)
+		replicas := min(factors[m.topics%len(factors)], max(brokers-1, 3))
+		count := min(brokers*d.between(1, 3), int(left/size)/replicas+1)
+		m.grow(fmt.Sprint("t", m.topics), count, replicas, int64(size), 0)
+		left -= size * float64(count*replicas)
 	}
 	m.settle()
 
@@ -101,6 +104,7 @@ func (m *production) bringBack() {
 
 // failOver forgets what only a controller's memory has. The next one takes over the moves off fenced brokers.
 func (m *production) failOver() {
+	m.failedOver = true
 	for i := range m.Brokers {
 		m.Brokers[i].Returned = false
 	}
@@ -110,12 +114,15 @@ func (m *production) failOver() {
 	}
 }
 
-// noteWarning notes that a drain that fits will go below the floor. Only a plan without copies under way is certain of that.
-func (m *production) noteWarning(plan Plan) {
-	drains := slices.ContainsFunc(plan.Moves, func(move Move) bool { return move.Cause == CauseDrain && move.Copy > 0 })
-	if drains && len(plan.Unplaced) == 0 && len(plan.Crowded) > 0 && len(m.done) == 0 {
-		m.warned = true
+// known returns the cluster as the controller knows it.
+func (m *production) known() Cluster {
+	c := Cluster{Brokers: slices.Clone(m.Brokers), Partitions: m.Partitions}
+	for i := range c.Brokers {
+		if b := &c.Brokers[i]; b.Fenced && m.failedOver {
+			b.Disk = Disk{}
+		}
 	}
+	return c
 }
 
 // holders returns the brokers that have all of a partition's records.
@@ -145,7 +152,11 @@ func (m *production) measure() {
 		}
 	}
 	for i := range m.Brokers {
-		m.Brokers[i].Disk.Free = m.Brokers[i].Disk.Total - used[i+1]
+		b := &m.Brokers[i]
+		b.Disk.Free = b.Disk.Total - used[b.ID]
+		if b.Disk.Free <= 0 && twinUsed[b.ID] < b.Disk.Total {
+			m.t.Fatalf("after %s, the disk of broker %d is full only with the balancer: %+v", m.now, b.ID, m.Brokers)
+		}
 	}
 
 	for i := range m.Partitions {
@@ -210,34 +221,20 @@ func (m *production) advance() {
 func (m *production) finish(at int) {
 	p := &m.Partitions[at]
 	if b := m.broker(p.Removing[0]); b.Fenced || b.Draining {
-		if to := m.broker(p.Adding[0]); to.Disk.Free <= 0 {
-			m.t.Fatalf("after %s, a copy has filled broker %d", m.now, to.ID)
-		}
-
 		m.evacuatedAt = m.now
 		m.largest = max(m.largest, float64(p.Bytes))
-		m.sent[p.Leader] += float64(p.Bytes)
-		m.received[p.Adding[0]] += float64(p.Bytes)
+		for _, id := range p.Adding {
+			m.sent[p.Leader] += float64(p.Bytes)
+			m.received[id] += float64(p.Bytes)
+		}
+		for _, id := range holders(p) {
+			m.couldSend[id] = !m.broker(id).Fenced
+		}
 	}
 
-	m.copied += p.Bytes
+	m.copied += p.Bytes * int64(len(p.Adding))
 	p.Moving, p.Adding, p.Removing = false, nil, nil
 	delete(m.done, at)
-	m.acceptDrain()
-}
-
-// acceptDrain gives the twin the result of a drain that the operator was warned of, once it has ended. On Kafka the
-// operator would have made the same reassignments. Until then, and if it never ends, the twin has not moved anything.
-func (m *production) acceptDrain() {
-	draining := func(id kafkaproto.NodeID) bool { return m.broker(id).Draining }
-	if !m.warned || slices.ContainsFunc(m.Partitions, func(p Partition) bool { return slices.ContainsFunc(holders(&p), draining) }) {
-		return
-	}
-
-	m.warned = false
-	for i := range m.Partitions {
-		m.twin[i] = holders(&m.Partitions[i])
-	}
 }
 
 // checkReceivers requires that no broker gets large copies from more senders than the limits and one urgent move allow.
@@ -263,11 +260,11 @@ func (m *production) run() (last Plan, took time.Duration) {
 	began := m.now
 	m.moves, m.copied, m.largest, m.evacuatedAt = nil, 0, 0, began
 	m.sent, m.received = make(map[kafkaproto.NodeID]float64), make(map[kafkaproto.NodeID]float64)
+	m.couldSend = make(map[kafkaproto.NodeID]bool)
 
 	for m.now-began < 60*day {
 		m.measure()
-		last = Next(m.Cluster, m.limits)
-		m.noteWarning(last)
+		last = Next(m.known(), m.limits)
 		for _, move := range last.Moves {
 			m.start(move)
 		}
@@ -296,7 +293,7 @@ func (m *production) wait() {
 }
 
 // least returns the shortest time for the bytes of the last repairs and drains: with their senders and receivers, and if
-// all brokers that are up had sent equal parts.
+// all brokers with a replica of those partitions had sent equal parts to those receivers.
 func (m *production) least() (asAssigned, ideal time.Duration) {
 	var total, sender, receiver float64
 	for _, bytes := range m.sent {
@@ -307,8 +304,11 @@ func (m *production) least() (asAssigned, ideal time.Duration) {
 		receiver = max(receiver, bytes/float64(m.limits.Peers))
 	}
 
-	up := slices.DeleteFunc(slices.Clone(m.Brokers), func(b Broker) bool { return b.Fenced })
-	streams := min(len(up), m.limits.Peers*len(m.received))
+	senders := 0
+	for _, up := range m.couldSend {
+		senders += oneIf(up)
+	}
+
 	at := func(bytes float64) time.Duration { return time.Duration(bytes / throttle * float64(time.Second)) }
-	return at(max(sender, receiver)), at(max(total/float64(max(streams, 1)), m.largest))
+	return at(max(sender, receiver)), at(max(total/float64(max(senders, 1)), receiver, m.largest))
 }

@@ -52,7 +52,10 @@ func requireReturn(t *testing.T, m *production) {
 	}
 }
 
-// productionHistories each happen to a cluster and to its twin without a balancer.
+var productionFactors = [][]int{{3}, {2, 3, 5}, {2}}
+
+// productionHistories each happen to a cluster and to its twin without a balancer. The comparison covers a growth of all
+// partitions by a tenth, and a daily swing of 2 % besides.
 var productionHistories = []struct {
 	name  string
 	racks []int
@@ -75,6 +78,14 @@ var productionHistories = []struct {
 		m.lose(1)
 		d.evacuate(t, m)
 		requireReturn(t, m)
+	}},
+	{"a broker is lost beside a small one", []int{0, 3}, func(t *testing.T, m *production, d *durations) {
+		m.growth = 0.1
+		for i := range m.Brokers {
+			m.Brokers[i].Disk.Total *= int64(1 + oneIf(i != 3))
+		}
+		m.lose(1)
+		d.evacuate(t, m)
 	}},
 	{"a lost broker is replaced", []int{0, 3}, func(t *testing.T, m *production, d *durations) {
 		m.lose(1)
@@ -119,15 +130,15 @@ var productionHistories = []struct {
 	}},
 }
 
-// TestBalancerIsNoWorseThanNone requires that no partition rejects writes that accepts them without the balancer, and that
-// repairs and drains take little longer than their bytes and the throttles allow.
+// TestBalancerIsNoWorseThanNone requires that no disk fills and no partition rejects writes unless it would without the
+// balancer, and that repairs and drains take little longer than their bytes and the throttles allow.
 func TestBalancerIsNoWorseThanNone(t *testing.T) {
 	for n, history := range productionHistories {
 		t.Run(history.name, func(t *testing.T) {
 			var d durations
 			for seed := range tier.Of(t, 4, 0).Seeds() {
 				roll := dice{rand.New(rand.NewPCG(seed, uint64(n)))}
-				m := drawProduction(t, roll, history.racks[int(seed)%len(history.racks)])
+				m := drawProduction(t, roll, history.racks[int(seed)%len(history.racks)], productionFactors[seed%3])
 				m.failsOver = seed%4 >= 2
 				history.run(t, m, &d)
 			}

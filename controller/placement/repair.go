@@ -56,6 +56,7 @@ func (w *work) evacuate() {
 	left := w.queueWithinRoom(w.evacuations())
 	w.plan.Unplaced = left.unplaced
 	w.noteCrowded()
+	w.noteSharedRacks()
 	w.shareSending(w.startQueue())
 	w.evacuateLeaders(left.stuck)
 	w.holdEvacuations(left.held)
@@ -97,43 +98,6 @@ func (w *work) queueEvacuations(all []evacuation, room drainRoom) leftovers {
 	return left
 }
 
-// shareSending hands the waiting partitions of a draining leader to followers that have less to send. A leader sends its
-// partition's copies, so the draining broker would otherwise send a third of them alone.
-func (w *work) shareSending(waiting []queued) {
-	backlog := make(map[kafkaproto.NodeID]int64)
-	for _, q := range waiting {
-		backlog[q.from[0]] += q.p.Bytes
-	}
-	for _, n := range w.nodes {
-		backlog[n.ID] += n.sends.bytes
-	}
-
-	for _, q := range waiting {
-		leader := q.from[0]
-		if w.leaving(leader) != CauseDrain || w.byID[leader].Fenced {
-			continue
-		}
-
-		best := leader
-		for _, id := range q.from[1:] {
-			n := w.byID[id]
-			if n != nil && w.takesLeaders(n) && (best == leader || backlog[id] < backlog[best]) {
-				best = id
-			}
-		}
-		if best == leader || backlog[best]+q.p.Bytes >= backlog[leader] {
-			continue
-		}
-		if !w.fitsReorders(1) {
-			return
-		}
-
-		w.put(q.p, ledBy(q.from, best), Move{Cause: CauseDrain, Broker: leader})
-		backlog[leader] -= q.p.Bytes
-		backlog[q.p.Replicas[0]] += q.p.Bytes
-	}
-}
-
 // evacuateLeaders gives the partitions that stay on a leaving broker another preferred leader.
 func (w *work) evacuateLeaders(parts []*part) {
 	for _, p := range parts {
@@ -172,8 +136,10 @@ func (w *work) explainStuck(left *leftovers, p *part, to []kafkaproto.NodeID) {
 	u := Unplaced{Topic: p.Topic, Partition: p.ID.Partition, Cause: w.urgency(to)}
 	for _, id := range to {
 		floor := w.limits.MinFree
-		if p.coordinates() || w.draining(id) {
+		if p.coordinates() {
 			floor = w.boundedFloor(0)
+		} else if w.draining(id) {
+			floor = w.drainFloor(1)
 		}
 		if w.leaving(id) != 0 {
 			u.Space += int64(float64(p.Bytes)/(1-floor)) + 1
@@ -198,6 +164,14 @@ func (w *work) noteCrowded() {
 		if share := n.freeShare(n.Disk.Free, 0); gets[n.index] && share < w.limits.MinFree {
 			w.plan.Crowded = append(w.plan.Crowded, Crowded{Broker: n.ID, Free: max(n.Disk.Free, 0), Share: share})
 		}
+	}
+}
+
+// noteSharedRacks counts the queued partitions that lack the space to keep their spread over the racks.
+func (w *work) noteSharedRacks() {
+	needless := w.needlessSharing()
+	for _, q := range w.queue {
+		w.plan.SharingRacks += oneIf(w.shared(q.to) > w.shared(q.from) && needless(q.to))
 	}
 }
 

@@ -116,6 +116,28 @@ func TestDrainedLeaderSharesTheSending(t *testing.T) {
 	}
 }
 
+// Broker 2 leads all partitions of the lost broker 1, and broker 3 could send half of them to broker 4.
+func TestBusySenderSharesOnlyALongRepair(t *testing.T) {
+	for bytes, want := range map[int64]int{20 * gib: 3, 2 * gib: 0} {
+		c, l := Cluster{Brokers: brokersIn("", "", "", ""), Partitions: parts(bytes, slices.Repeat([]ids{{2, 3, 1}}, 6)...)}, DefaultLimits()
+		l.Moves, l.Tolerance = 1, 100
+		lose(&c.Brokers[0])
+		if plan := Next(c, l); len(copied(plan)) != 1 || len(plan.Moves) != 1+want {
+			t.Error(tell(plan))
+		}
+	}
+}
+
+// Brokers 2 and 4 share a rack. The replica on broker 3 is the only one in its rack, so broker 1 takes one of theirs.
+func TestSheddingGivesUpNoRack(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("a", "b", "c", "b"), Partitions: parts(50, ids{2, 3, 4})}
+	c.Brokers[0].Disk = Disk{Total: 1000, Free: 1000}
+	c.Brokers[2].Disk = Disk{Total: 1000, Free: 50}
+	if plan := Next(c, DefaultLimits()); len(plan.Moves) != 1 || !slices.Contains(plan.Moves[0].To, 3) {
+		t.Error(tell(plan))
+	}
+}
+
 // filling has a lost broker 1 with ten partitions of 50 bytes, and a broker 3 that stores 600 of 1000 bytes.
 func filling() Cluster {
 	c := Cluster{Brokers: brokersIn("", "", ""), Partitions: parts(50, slices.Repeat([]ids{{2, 1}}, 10)...)}
@@ -192,31 +214,32 @@ func TestNamedSpaceLetsTheRepairFinish(t *testing.T) {
 	}
 }
 
-// Broker 3 has room for four of broker 1's partitions above the floor, and for seven above a drain's.
+// Broker 3 has room for four of broker 1's partitions above the floor, and for five above a drain's.
 func TestDrainLeavesRoom(t *testing.T) {
 	for name, test := range map[string]struct {
 		partitions       int
 		change           func(c *Cluster)
 		copies, unplaced int
 	}{
-		"it fits":                 {7, func(*Cluster) {}, 7, 0},
-		"it does not fit":         {8, func(*Cluster) {}, 4, 4},
-		"it would fill the disk":  {7, func(c *Cluster) { c.Partitions[0].Bytes = 90 }, 3, 4},
-		"the broker is lost":      {7, func(c *Cluster) { lose(&c.Brokers[0]) }, 7, 0},
-		"a replica has no broker": {8, func(c *Cluster) { c.Partitions[7].Replicas, c.Partitions[7].Bytes = ids{2, 1, 3}, 0 }, 7, 0},
-		"a replica has no leader": {8, func(c *Cluster) { c.Partitions[7].Leader = -1 }, 7, 0},
-		"two drains fit only singly": {8, func(c *Cluster) {
+		"it fits":                 {5, func(*Cluster) {}, 5, 0},
+		"it does not fit":         {6, func(*Cluster) {}, 4, 2},
+		"it would fill the disk":  {5, func(c *Cluster) { c.Partitions[0].Bytes = 90 }, 3, 2},
+		"the broker is lost":      {5, func(c *Cluster) { lose(&c.Brokers[0]) }, 5, 0},
+		"a replica has no broker": {6, func(c *Cluster) { c.Partitions[5].Replicas, c.Partitions[5].Bytes = ids{2, 1, 3}, 0 }, 5, 0},
+		"a replica has no leader": {6, func(c *Cluster) { c.Partitions[5].Leader = -1 }, 5, 0},
+		"two drains fit only singly": {6, func(c *Cluster) {
 			c.Brokers = append(c.Brokers, Broker{ID: 4, Draining: true})
-			c.Partitions[7].Replicas = ids{2, 4}
-		}, 4, 4},
+			c.Partitions[5].Replicas = ids{2, 4}
+		}, 4, 2},
 		"the coordinators go further": {8, func(c *Cluster) {
 			for i := range 6 {
 				c.Partitions[i].Topic = "__consumer_offsets"
 			}
 		}, 6, 2},
-		"it has grown near its end": {1, func(c *Cluster) { c.Partitions[1].Bytes, c.Brokers[2].Disk.Free = 910, 90 }, 1, 0},
-		"it has grown too much":     {1, func(c *Cluster) { c.Partitions[1].Bytes, c.Brokers[2].Disk.Free = 925, 75 }, 0, 1},
-		"copies under way hide that it does not fit": {8, func(c *Cluster) {
+		"it has grown near its end": {1, func(c *Cluster) { c.Partitions[1].Bytes, c.Brokers[2].Disk.Free = 835, 165 }, 1, 0},
+		"it has grown too much":     {1, func(c *Cluster) { c.Partitions[1].Bytes, c.Brokers[2].Disk.Free = 851, 149 }, 0, 1},
+		"it ends like its peers":    {7, func(c *Cluster) { c.Brokers[1].Disk = Disk{Total: 360, Free: 10} }, 7, 0},
+		"copies under way hide that it does not fit": {6, func(c *Cluster) {
 			for i := range 4 {
 				c.Partitions[i].Replicas = ids{2, 3}
 				begin(&c.Partitions[i], 1, 3)
@@ -233,8 +256,62 @@ func TestDrainLeavesRoom(t *testing.T) {
 		if len(copied(plan)) != test.copies || len(plan.Unplaced) != test.unplaced {
 			t.Errorf("%s: want %d copies, and %d unplaced, not %d:\n%s", name, test.copies, test.unplaced, len(plan.Unplaced), tell(plan))
 		}
-		if got := fmt.Sprint(plan.Crowded); name == "it fits" && got != "[{3 50 0.05}]" {
+		if got := fmt.Sprint(plan.Crowded); name == "it fits" && got != "[{3 150 0.15}]" {
 			t.Errorf("the warning is about %s", got)
+		}
+	}
+}
+
+// Broker 4 is in the rack of the draining broker 1. It has room for four partitions above the floor, and for five above a drain's.
+func TestDrainFillsARackOnlyIfThatKeepsTheRacks(t *testing.T) {
+	for name, test := range map[string]struct {
+		partitions, sharing int
+		otherFree           int64
+		shared, crowded     bool
+	}{
+		"it keeps them":             {partitions: 5, otherFree: 1000, crowded: true},
+		"it cannot keep them":       {partitions: 6, otherFree: 1000, sharing: 2},
+		"it has not kept them":      {partitions: 5, otherFree: 1000, sharing: 1, shared: true},
+		"it would not end if roomy": {partitions: 6, otherFree: 70, sharing: 1, crowded: true},
+	} {
+		c := Cluster{Brokers: brokersIn("a", "b", "c", "a", "b"), Partitions: parts(50, slices.Repeat([]ids{{2, 3, 1}}, test.partitions)...)}
+		c.Partitions = append(c.Partitions, Partition{Topic: "u", Replicas: ids{4}, Leader: 4, Bytes: 600})
+		if test.shared {
+			c.Partitions = append(c.Partitions, Partition{Topic: "v", Replicas: ids{2, 3, 5}, Leader: 2})
+		}
+		c.Brokers[0].Draining = true
+		c.Brokers[1].Disk = Disk{Total: 2000, Free: 1700}
+		c.Brokers[3].Disk = Disk{Total: 1000, Free: 400}
+		c.Brokers[4].Disk = Disk{Total: test.otherFree, Free: test.otherFree}
+
+		plan := Next(c, DefaultLimits())
+		if len(plan.Unplaced) > 0 || plan.SharingRacks != test.sharing || (len(plan.Crowded) > 0) != test.crowded {
+			t.Errorf("%s: %d partitions share a rack, and %v are crowded:\n%s", name, plan.SharingRacks, plan.Crowded, tell(plan))
+		}
+	}
+}
+
+// Brokers 2 and 3 have all partitions. Broker 4 is 78 % full, and lacks only those that the lost broker 1 still has.
+func TestSmallSurvivorIsNoReplacement(t *testing.T) {
+	for name, test := range map[string]struct {
+		lostDisk     int64
+		left, copies int
+	}{
+		"the lost disk was equal":     {lostDisk: 1000, left: 2, copies: 2},
+		"the lost disk was larger":    {lostDisk: 2000, left: 2},
+		"the lost disk is unknown":    {left: 2, copies: 2},
+		"the disk would nearly fill":  {left: 4},
+		"an equal disk would as well": {lostDisk: 1000, left: 4},
+	} {
+		c := Cluster{Brokers: brokersIn("", "", "", ""), Partitions: parts(40, slices.Repeat([]ids{{2, 3, 1}}, test.left)...)}
+		c.Partitions = append(c.Partitions, Partition{Topic: "u", Replicas: ids{2, 3, 4}, Leader: 2, Bytes: 780})
+		lose(&c.Brokers[0])
+		c.Brokers[0].Disk.Total = test.lostDisk
+		c.Brokers[1].Disk = Disk{Total: 2000, Free: 1100}
+		c.Brokers[2].Disk = c.Brokers[1].Disk
+		c.Brokers[3].Disk = Disk{Total: 1000, Free: 220}
+		if plan := Next(c, DefaultLimits()); len(copied(plan)) != test.copies {
+			t.Errorf("%s:\n%s", name, tell(plan))
 		}
 	}
 }
@@ -290,7 +367,7 @@ func TestCopyToAFillingDiskIsStopped(t *testing.T) {
 		"space is being freed":              {70, func(c *Cluster) { c.Brokers[2].Disk.Freeing = 50 }, false},
 		"the operator's own repair":         {70, func(c *Cluster) { c.Partitions[0].Automatic = false }, false},
 		"a drain":                           {70, func(c *Cluster) { c.Brokers[0].Draining = true }, false},
-		"a drain at half of its floor":      {15, func(c *Cluster) { c.Brokers[0].Draining = true }, true},
+		"a drain at half of its floor":      {30, func(c *Cluster) { c.Brokers[0].Draining = true }, true},
 		"a copy for balance":                {70, func(c *Cluster) { c.Brokers[0] = Broker{ID: 1, Disk: Disk{Total: 1000, Free: 150}} }, true},
 		"the operator's own move": {15, func(c *Cluster) {
 			c.Brokers[0] = Broker{ID: 1, Disk: Disk{Total: 1000, Free: 150}}

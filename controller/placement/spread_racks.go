@@ -1,17 +1,16 @@
 package placement
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
 
 // spread moves replicas that share a rack though they need not.
 func (w *work) spread() {
-	forced := make(map[int]int) // by the number of replicas
+	needless := w.needlessSharing()
 	for _, p := range w.parts {
-		least, ok := forced[len(p.Replicas)]
-		if !ok {
-			least = w.forced(len(p.Replicas))
-			forced[len(p.Replicas)] = least
-		}
-		if !p.still() || w.shared(p.Replicas) <= least {
+		if !p.still() || !needless(p.Replicas) {
 			continue
 		}
 
@@ -21,6 +20,19 @@ func (w *work) spread() {
 		}
 	}
 	w.startQueue()
+}
+
+// needlessSharing returns a test of whether more replicas share a rack than the racks force.
+func (w *work) needlessSharing() func(replicas []kafkaproto.NodeID) bool {
+	forced := make(map[int]int) // by the number of replicas
+	return func(replicas []kafkaproto.NodeID) bool {
+		pairs, ok := forced[len(replicas)]
+		if !ok {
+			pairs = w.forced(len(replicas))
+			forced[len(replicas)] = pairs
+		}
+		return w.shared(replicas) > pairs
+	}
 }
 
 // toOtherRack returns the move after which the fewest replicas of p share a rack. It takes the replica off the fuller

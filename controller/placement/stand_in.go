@@ -61,15 +61,19 @@ func (w *work) standsIn(n *node, peersStore float64) map[kafkaproto.NodeID]float
 
 	floors := make(map[kafkaproto.NodeID]float64)
 	for _, lost := range w.nodes {
-		if !lost.lost {
+		smaller := standInSlack*float64(n.Disk.Total) < float64(lost.Disk.Total) // A new controller does not know that disk.
+		if !lost.lost || smaller {
 			continue
 		}
 
-		floor := w.boundedFloor(1 - standInSlack*(1-n.standing.peersFree))
+		floor := 1 - standInSlack*(1-n.standing.peersFree)
 		hasChoice := func(p *part) bool { return len(p.Replicas) < w.takers }
 		if len(lost.on) > 0 && n.load[Bytes]+lost.load[Bytes] <= standInSlack*peersStore && !slices.ContainsFunc(lost.on, hasChoice) {
-			floor = w.boundedFloor(0) // The peers may have larger disks, but they have these partitions already.
+			floor = 0 // The peers may have larger disks, but they have these partitions already.
 		}
+
+		// A survivor can pass these tests near the end of a repair, so they never justify a nearly full disk.
+		floor = w.boundedFloor(max(floor, lowerFloor*w.limits.MinFree))
 
 		misfits := func(p *part) bool { return slices.Contains(p.Replicas, n.ID) || !w.keepsRacks(p.Replicas, lost.ID, n) }
 		if n.keeps(floor, n.reportedFree, int64(lost.load[Bytes])) && !slices.ContainsFunc(lost.on, misfits) {
@@ -82,9 +86,9 @@ func (w *work) standsIn(n *node, peersStore float64) map[kafkaproto.NodeID]float
 // repairFloor is the free share that a broker keeps when it gets a lost broker's replica. The survivors of a lost rack
 // keep the whole floor, however full their peers are.
 func (w *work) repairFloor(replicas []kafkaproto.NodeID, lost kafkaproto.NodeID, to *node) float64 {
-	floor, ok := to.standing.standsIn[lost]
-	if !ok {
-		floor = w.boundedFloor(to.standing.peersFree)
+	floor := w.boundedFloor(to.standing.peersFree)
+	if asStandIn, ok := to.standing.standsIn[lost]; ok {
+		floor = min(floor, asStandIn)
 	}
 	if floor < w.limits.MinFree && !w.keepsRacks(replicas, lost, to) {
 		floor = w.limits.MinFree

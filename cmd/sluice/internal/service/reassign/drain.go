@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,7 +34,8 @@ type Drain struct {
 	All []Move
 	// Staying are the partitions that still have a replica on one of the brokers after those moves.
 	Staying []*cluster.Partition
-	// Warning says which brokers the drain leaves with less free space than a repair would, or is empty.
+	// Warning says which brokers the drain leaves with less free space than a repair would, and how many partitions it
+	// spreads over fewer racks. It may be empty.
 	Warning string
 	// LacksSpace means that partitions stay because of the floor of free space.
 	LacksSpace bool
@@ -53,7 +55,7 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 	}
 	d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return !onDrained(m.From) })
 	unlimited := wholeDrain(v, sizes, brokers)
-	d.Warning = crowdedWarning(unlimited.Crowded, v.MinFree())
+	d.Warning = drainWarning(unlimited, v.MinFree())
 	d.LacksSpace = len(unlimited.Unplaced) > 0
 
 	whole := planOf(unlimited, sizes)
@@ -93,11 +95,20 @@ func wholeDrain(v *cluster.View, sizes Sizes, brokers []int32) placement.Plan {
 	return whole
 }
 
-func crowdedWarning(crowded []placement.Crowded, floor float64) string {
-	if len(crowded) == 0 {
-		return ""
+func drainWarning(plan placement.Plan, floor float64) string {
+	var warnings []string
+	if len(plan.Crowded) > 0 {
+		warnings = append(warnings, crowdedWarning(plan.Crowded, floor))
 	}
+	if plan.SharingRacks > 0 {
+		warnings = append(warnings, fmt.Sprintf("the drain puts more replicas of %s into one rack, because the other racks lack disk space; "+
+			"the loss of that rack can then stop writes, so first add a broker to the drained broker's rack",
+			wording.Count(int64(plan.SharingRacks), "partition")))
+	}
+	return strings.Join(warnings, "; ")
+}
 
+func crowdedWarning(crowded []placement.Crowded, floor float64) string {
 	var brokers []string
 	for _, c := range crowded {
 		brokers = append(brokers, fmt.Sprintf("%s (%.0f %%) on broker %d", wording.Bytes(c.Free), math.Floor(100*c.Share), c.Broker))

@@ -1,0 +1,63 @@
+package placement
+
+import "github.com/sluicelog/sluice/kafkaproto"
+
+// backlogs holds the bytes that each broker has to send for the running and the waiting copies.
+type backlogs map[kafkaproto.NodeID]int64
+
+// shareSending hands waiting partitions to followers that have less to send. A leader sends its partition's copies, so a
+// draining broker would otherwise send a third of them alone, and the busiest sender would decide when a repair ends.
+func (w *work) shareSending(waiting []queued) {
+	backlog := make(backlogs)
+	for _, q := range waiting {
+		backlog[w.nextSender(q.p)] += q.p.Bytes
+	}
+	for _, n := range w.nodes {
+		backlog[n.ID] += n.sends.bytes
+	}
+
+	for _, q := range waiting {
+		sender := w.nextSender(q.p)
+		best := w.betterSender(q.p, sender, backlog)
+		if best == sender {
+			continue
+		}
+		if !w.fitsReorders(1) {
+			return
+		}
+
+		w.put(q.p, ledBy(q.from, best), q.move)
+		backlog[sender] -= q.p.Bytes
+		backlog[q.p.Replicas[0]] += q.p.Bytes
+	}
+}
+
+// nextSender returns the broker that will lead p when its copy starts.
+func (w *work) nextSender(p *part) kafkaproto.NodeID {
+	if n := w.byID[p.Replicas[0]]; n != nil && !n.Fenced {
+		return n.ID
+	}
+	return p.Leader
+}
+
+// betterSender returns the replica that should send p. A broker that stays gives up a leader only if that saves more than
+// Limits.Bytes, because its clients would otherwise have noticed nothing.
+func (w *work) betterSender(p *part, sender kafkaproto.NodeID, backlog backlogs) kafkaproto.NodeID {
+	stays := w.leaving(sender) == 0
+	best := sender
+	for _, id := range p.Replicas {
+		n := w.byID[id]
+		if id == sender || n == nil || !w.takesLeaders(n) || (stays && (n.Saturated > 0 || w.rank(p, id) > w.rank(p, sender))) {
+			continue
+		}
+		if best == sender || backlog[id] < backlog[best] {
+			best = id
+		}
+	}
+
+	saved := backlog[sender] - backlog[best] - p.Bytes
+	if saved <= 0 || (stays && saved <= w.limits.Bytes) {
+		return sender
+	}
+	return best
+}
