@@ -99,10 +99,14 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 		quit: make(chan struct{}), gone: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
 	c.room.L, c.mu.received = &c.mu.Mutex, time.Now()
+	c.backlog.agedAt = c.mu.received
 	c.in.buf = make([]byte, readMin)
 	c.maxFrame.Store(int64(s.opt.MaxRequestBytes))
 	if t, ok := nc.(*net.TCPConn); ok {
 		s.tune(t)
+		if s.opt.RecvBuffer <= 0 {
+			c.inBuffer.socket = newTunedSocket(t)
+		}
 		if !l.UsesTLS() {
 			c.tcp = t
 		}

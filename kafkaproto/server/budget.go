@@ -36,7 +36,7 @@ type budget struct {
 type lease struct {
 	account *memory.Account // of the frame's connection
 	held    int64
-	small   bool          // the whole frame has at most smallFrame
+	small   bool          // the whole frame has at most smallFrame, or its connection is one-way
 	yield   time.Duration // for how long later frames of its owner may pass it
 	due     time.Time     // its place among those frames; zero until it has joined the line
 	parked  bool

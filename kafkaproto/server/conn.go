@@ -53,6 +53,8 @@ type Conn struct {
 	in       frameReader // the reader's
 	out      answerWriter
 	pipeline pipelineShare
+	backlog  backlog
+	inBuffer receiveBuffer
 
 	// mu is never held during I/O or while a handler's function runs.
 	mu struct {
@@ -119,6 +121,7 @@ func (c *Conn) SetMaxRequestBytes(n int) { c.maxFrame.Store(int64(n)) }
 // run is the reader: the whole life of the connection.
 func (c *Conn) run() {
 	defer c.srv.forget(c)
+	defer c.srv.buffers.release(&c.inBuffer)
 	defer c.kill()
 	if !c.withinAddressRate() {
 		return
@@ -216,11 +219,11 @@ func (c *Conn) muteFor(d time.Duration) {
 	}
 }
 
-// waitMuted returns when no answer's mute holds any more.
+// waitMuted returns when no answer's mute holds any more, or Server.CatchUp has lifted it.
 func (c *Conn) waitMuted() error {
-	for {
+	for lifted := c.srv.catchingUp; ; {
 		until := c.muted.Load()
-		if until == 0 {
+		if until == 0 || c.backlog.isCatchingUp() {
 			return nil
 		}
 		left := time.Duration(until) - time.Since(c.srv.started)
@@ -232,6 +235,10 @@ func (c *Conn) waitMuted() error {
 		t := time.NewTimer(left)
 		select {
 		case <-t.C:
+			c.in.since = time.Now()
+		case <-lifted:
+			t.Stop()
+			lifted = nil
 			c.in.since = time.Now()
 		case <-c.quit:
 			t.Stop()
@@ -304,7 +311,8 @@ func (c *Conn) drain() {
 		return
 	}
 	_ = c.raw.SetReadDeadline(time.Now().Add(lingerTime))
-	_, err := io.CopyN(io.Discard, c.raw, lingerBytes)
+	unread, err := io.CopyN(io.Discard, c.raw, lingerBytes)
+	c.warnUnread(unread)
 	// Some clients look at an idle connection only when they write to it again. Into one that was closed they write a
 	// request in vain, and wait before they repeat it; one that was reset refuses the request, which goes out on a new
 	// connection at once.

@@ -66,7 +66,7 @@ type Options struct {
 	MaxPipelined int
 	// SendBuffer is socket.send.buffer.bytes; 0 or less leaves it to the kernel.
 	SendBuffer int
-	// RecvBuffer is socket.receive.buffer.bytes; 0 or less leaves it to the kernel.
+	// RecvBuffer is socket.receive.buffer.bytes; 0 or less leaves it to the kernel, within N11.
 	RecvBuffer int
 	// Clock stamps Request.Received; default clock.System. Deadlines of sockets always follow the
 	// machine's clock.

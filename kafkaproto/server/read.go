@@ -95,7 +95,11 @@ func (c *Conn) nextFrame() (*Request, error) {
 	if err := c.gate(); err != nil {
 		return nil, err
 	}
-	r := &Request{Conn: c, lease: lease{account: c.in.account, small: size <= smallFrame, yield: c.in.bulk.add(size)}}
+	ranked := size
+	if c.backlog.oneWay.Load() { // Its frame is soon free again, and must not queue behind those that wait for admission.
+		ranked = min(size, smallFrame)
+	}
+	r := &Request{Conn: c, lease: lease{account: c.in.account, small: ranked <= smallFrame, yield: c.in.bulk.add(ranked)}}
 	buf, err := c.readBody(r, size)
 	c.in.arriving = nil
 	if err != nil {
@@ -110,6 +114,7 @@ func (c *Conn) nextFrame() (*Request, error) {
 	f := &c.in
 	f.last, f.proven = size, max(f.proven, size)
 	f.within, f.since = false, time.Now()
+	c.backlog.advance(f.since)
 	r.Received = f.since
 	if c.srv.opt.Clock != clock.System {
 		r.Received = c.srv.opt.Clock.Now()
@@ -305,7 +310,11 @@ func (c *Conn) receive(p []byte) (int, error) {
 	c.flushOwed()
 	for {
 		c.armRead()
+		c.backlog.beginRead(time.Now(), !f.within)
 		n, err := c.nc.Read(p)
+		now := time.Now()
+		c.backlog.endRead(now, n)
+		c.srv.buffers.noteRead(&c.inBuffer, n, now)
 		if n > 0 {
 			f.gained, f.recent = f.gained+n, f.recent+n
 			c.srv.observer.BytesIn(c.listener, n)

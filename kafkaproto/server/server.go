@@ -27,11 +27,14 @@ type Server struct {
 	pool      pool
 	budget    budget
 	pipelines pipelineBudget
+	buffers   *bufferBudget
 	kept      atomic.Int64 // bytes of frames that may outlive their handlers
 	started   time.Time
 
 	accepts   *rate.Limiter
 	listeners map[string]*listenerState // guarded by mu; entries are never removed
+
+	catchingUp chan struct{} // closed by CatchUp
 
 	quit chan struct{}  // closed when no more connections are taken
 	wg   sync.WaitGroup // all goroutines; grows only under mu, or under the mu of a running Conn
@@ -75,8 +78,11 @@ func New(o Options) (*Server, error) {
 		pool:      pool{poison: o.Poison, clock: o.Clock},
 		budget:    budget{limit: o.InflightBytes},
 		pipelines: pipelineBudget{limit: o.InflightBytes / 4},
+		buffers:   newBufferBudget(memory.Limit()/8, largestReceiveBuffer()),
 		started:   time.Now(),
 		quit:      make(chan struct{}),
+
+		catchingUp: make(chan struct{}),
 	}
 	s.accepts, s.listeners = rate.NewLimiter(rate.Inf, 0), make(map[string]*listenerState)
 	names[adopted.Name] = true

@@ -1,0 +1,10 @@
+//go:build !linux
+
+package server
+
+import "net"
+
+// newTunedSocket returns nil, because other systems cannot limit a buffer without ending its tuning for good.
+func newTunedSocket(*net.TCPConn) tunedSocket { return nil }
+
+func largestReceiveBuffer() int64 { return 0 }
