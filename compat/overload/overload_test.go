@@ -123,7 +123,7 @@ func TestBulkLoadDoesNotStallOthers(t *testing.T) {
 		durability string
 		load       overload.Load
 	}{
-		"acks=0 on one broker":       {1, "strict", lasting(length, 1, 0, 1<<20)},
+		"acks=1 on one broker":       {1, "strict", lasting(length, 8, 1, 1<<20)},
 		"a relaxed topic":            {1, "relaxed", lasting(length, 2, -1, 1<<20)},
 		"acks=1":                     {3, "strict", lasting(length, 1, 1, 256<<10)},
 		"acks=all from many clients": {3, "strict", lasting(length, 40, -1, 64<<10)},

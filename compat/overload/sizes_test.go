@@ -59,7 +59,7 @@ func TestBatchesCountAsTheyAreStored(t *testing.T) {
 		const records = 5 * diskRate / recordBytes
 		value := make([]byte, recordBytes)
 		heavy := r.Connect(kgo.DefaultProduceTopic("bulk"), kgo.ProducerBatchCompression(kgo.ZstdCompression()),
-			kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.NoAck()))
+			kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.MaxProduceRequestsInflightPerBroker(64))
 
 		r.besideApplication(func() {
 			for range records {

@@ -37,6 +37,7 @@ const adminClientID = "__admin_client"
 func (b *Broker) produce(r *Request) {
 	r.countBytes()
 	req := r.Body.(*kmsg.ProduceRequest)
+	r.Conn.SetOneWay(req.Acks == 0)
 	op := &produceOp{b: b, r: r, acks: req.Acks, resp: kmsg.NewPtrProduceResponse()}
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.ProduceRequestTopic) bool {
 		return len(t.Partitions) == 0 // Kafka does not answer those
@@ -71,20 +72,20 @@ func (b *Broker) produce(r *Request) {
 			rp.Partition = t.Partitions[j].Partition
 			rp.BaseOffset, rp.LogAppendTime, rp.LogStartOffset = -1, -1, -1
 			records := t.Partitions[j].Records
-			var turn *engine.Turn
+			var turn permit
 			if err == nil {
 				turn = op.awaitTurn(topic, rp.Partition, records, now)
 			}
-			if turn.Waits() { // The topic may have been closed or changed meanwhile.
+			if turn.waited { // The topic may have been closed or changed meanwhile.
 				now = b.nowMs()
 				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13)
 			}
 			if err != nil {
-				turn.End(0)
+				turn.end(0)
 				op.refuse(rp, topic, err, nil)
 				continue
 			}
-			turn.End(op.appendTo(rp, topic, records, now, req.TransactionID != nil))
+			turn.end(op.appendTo(rp, topic, records, now, req.TransactionID != nil))
 		}
 	}
 	op.finishAppend(timeoutMs)

@@ -126,6 +126,7 @@ type Broker struct {
 	decisions    samples.Decisions
 	rebalances   samples.Rebalances
 	heavyWriters heavyWriters
+	unreplicated unreplicated
 	running      tasks    // woken fetches
 	conns        sync.Map // of *ClientInfo
 	draining     atomic.Bool

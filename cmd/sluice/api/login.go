@@ -139,6 +139,8 @@ func (b *Broker) admit(r *Request) bool {
 	case key == kmsg.ApiVersions && l.state == awaitHandshake && l.versionRequests < maxVersionRequests:
 		l.versionRequests++
 		return true
+	case l.state == loggedIn && (key == kmsg.Produce || key == kmsg.Metadata) && r.EarliestSent().Before(l.expires):
+		return true // A producer's next login may be further back in its socket. No other request outlasts the session.
 	case l.state == loggedIn:
 		err = errors.New("the session expired and the client did not re-authenticate")
 	default:

@@ -13,19 +13,49 @@ import (
 // maxTurnWait bounds the waits of one request for admission. It is below the request timeout of clients.
 const maxTurnWait = 25 * time.Second
 
+// permit is the right to append one batch. The zero value is for a batch that needs none.
+type permit struct {
+	waited bool
+	turn   *engine.Turn
+
+	// These replace turn with acks=0.
+	unreplicated *unreplicated
+	partition    *engine.Partition
+	bytes        int64
+}
+
+// end takes the offset after the batch, or 0 if it was not appended.
+func (a permit) end(offset kafkaproto.Offset) {
+	a.turn.End(offset)
+
+	u, p, bytes := a.unreplicated, a.partition, a.bytes
+	switch {
+	case u == nil:
+	case offset == 0:
+		u.free(p, bytes)
+	default:
+		p.WhenCommitted(offset, func(error) { u.free(p, bytes) })
+	}
+}
+
 // awaitTurn blocks the connection's reader until a batch may be appended, so that the backlog stays in the client. A wait
 // that lasts too long ends with the append: after an error, the client's next batch could overtake this one.
-func (op *produceOp) awaitTurn(t *Topic, partition int32, records []byte, nowMs int64) *engine.Turn {
+func (op *produceOp) awaitTurn(t *Topic, partition int32, records []byte, nowMs int64) permit {
 	b, r := op.b, op.r
 	writer := &r.Info().writer
 	weight := b.Engine.Weigh(writer, len(records), nowMs)
 	if weight == 0 {
-		return nil
+		return permit{}
 	}
 
 	p, err := t.led(partition)
 	if err != nil {
-		return nil
+		return permit{}
+	}
+
+	if op.acks == 0 {
+		b.heavyWriters.count(r, t, weight, nowMs, false)
+		return op.awaitReplicas(p, weight)
 	}
 
 	turn := b.Engine.TakeTurn(p, engine.TurnRequest{
@@ -37,16 +67,16 @@ func (op *produceOp) awaitTurn(t *Topic, partition int32, records []byte, nowMs 
 	})
 	b.heavyWriters.count(r, t, weight, nowMs, turn.Waits())
 	if !turn.Waits() {
-		return turn
+		return permit{turn: turn}
 	}
 
 	began := b.Clock.Steady()
 	begun := make(chan struct{})
 	turn.WhenBegun(func() { close(begun) })
 	b.Engine.Push()
-	r.block(begun) // If the connection stops, a batch with acks=0 must still be appended.
+	r.block(begun)
 	b.Stats.produceWaits.admission.Add(int64(b.Clock.Steady() - began))
-	return turn
+	return permit{turn: turn, waited: true}
 }
 
 // turnWait returns how long after the request's arrival a batch stops waiting. Without idempotence that is the client's

@@ -59,10 +59,26 @@ func forClients(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Until(end)/3*2)
 }
 
+// storeBacklogWithin leaves the transfer of leadership most of the time of forClients.
+const storeBacklogWithin = 7 * time.Second
+
+// storeBacklog reads and replicates what producers with acks=0 have written. They would not send it again to the next leader.
+func (n *Node) storeBacklog(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, storeBacklogWithin)
+	defer cancel()
+
+	behind := n.server.CatchUp(ctx)
+	unreplicated := n.broker.AwaitReplication(ctx)
+	if behind > 0 || unreplicated > 0 {
+		n.o.Logger.Warn("failed to store the backlog of producers with acks=0 before stopping; their records may be lost; set acks=all",
+			"unread_connections", behind, "unreplicated_bytes", unreplicated, "timeout", storeBacklogWithin)
+	}
+}
+
 func (n *Node) shutdown(ctx context.Context) error {
 	var errs []error
 	step := func(what string) { n.closing.Store(&what) }
-	step("other brokers")
+	step("producers with acks=0")
 	n.declared.close()
 	n.enter(admin.Stopping, "broker", "stopping")
 	if n.admin != nil {
@@ -70,6 +86,10 @@ func (n *Node) shutdown(ctx context.Context) error {
 	}
 	clients, cancel := forClients(ctx)
 	defer cancel()
+	if n.serving {
+		n.storeBacklog(clients)
+	}
+	step("other brokers")
 	if n.cluster != nil && n.serving {
 		n.handOver(clients)
 	}
