@@ -45,7 +45,7 @@ def start_librdkafka(brokers, name, group):
 
     consumer = confluent_kafka.Consumer(config)
     consumer.subscribe([name])
-    producer = confluent_kafka.Producer(common)
+    producer = confluent_kafka.Producer(common | {"enable.idempotence": ".tuned" in name})
 
     def read():
         message = consumer.poll(1)

@@ -37,6 +37,8 @@ func startSarama(a app) sender {
 		config.Net.ReadTimeout = 4 * time.Second
 		config.Producer.Timeout = 3 * time.Second
 		config.Producer.Retry.Max = 20
+		config.Producer.Idempotent = true
+		config.Net.MaxOpenRequests = 1
 		config.Consumer.Retry.Backoff = 500 * time.Millisecond
 	}
 
