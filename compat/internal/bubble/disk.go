@@ -24,7 +24,8 @@ type disk struct {
 	shadow    *vfs.PowerFS // may be nil
 	capacity  atomic.Int64
 	kill      func()
-	syncsLeft *atomic.Int64 // the sync that takes it to 0 kills the broker instead; both disks share it
+	syncsLeft *atomic.Int64          // the sync that takes it to 0 kills the broker instead; both disks share it
+	device    atomic.Pointer[device] // nil without UseVolume
 
 	mu        sync.RWMutex // held shared during a call
 	unmounted bool
@@ -118,6 +119,7 @@ func (d *disk) SyncDir(dir string) error {
 }
 
 func (d *disk) SyncFS(dir string) error {
+	d.device.Load().syncAll()
 	return d.sync(func() error { return d.shadow.SyncFS(dir) })
 }
 
@@ -182,6 +184,7 @@ func (f *file) WriteAt(b []byte, off int64) (int, error) {
 	if err := f.change(func(f vfs.File) error { _, err := f.WriteAt(b, off); return err }); err != nil {
 		return 0, err
 	}
+	f.disk.device.Load().write(f.Name(), off, int64(len(b)))
 	return len(b), nil
 }
 
@@ -190,6 +193,7 @@ func (f *file) Truncate(n int64) error {
 }
 
 func (f *file) Sync() error {
+	f.disk.device.Load().sync(f.Name())
 	return f.disk.sync(func() error {
 		if f.shadow == nil {
 			return nil
@@ -198,6 +202,10 @@ func (f *file) Sync() error {
 	})
 }
 
-func (f *file) Reserve(_, _ int64) error        { return nil }
-func (f *file) StartWriteback(_, _ int64) error { return nil }
-func (f *file) DropCache(_, _ int64) error      { return nil }
+func (f *file) StartWriteback(_, _ int64) error {
+	f.disk.device.Load().startWriteback(f.Name())
+	return nil
+}
+
+func (f *file) Reserve(_, _ int64) error   { return nil }
+func (f *file) DropCache(_, _ int64) error { return nil }

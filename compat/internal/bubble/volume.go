@@ -1,0 +1,212 @@
+package bubble
+
+import (
+	"maps"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+const (
+	// operationBytes is the largest request that counts as one operation.
+	operationBytes = 256 << 10
+	pageBytes      = 4 << 10
+	// journalBytes is the size of a commit of the file system's journal.
+	journalBytes = 32 << 10
+	// burst is the idle time that a limit saves up.
+	burst = 50 * time.Millisecond
+)
+
+// Volume has the limits of a cloud volume, like that of "make bench-volume". Reads are free.
+type Volume struct {
+	BytesPerSecond, IOPS float64
+	Latency              time.Duration
+}
+
+// UseVolume puts a broker's data directory on a volume until the broker is restarted, with a page cache and a journal
+// like those of XFS. Create the topics first: that syncs under a mutex, where a sleep would stop the clock. For the same
+// reason only segments and the write-ahead log wait for the volume. Other files just use it up.
+func UseVolume(b *cluster.Broker, v Volume) {
+	m := current.machine(b.DataDir())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.disk.device.Store(&device{Volume: v, files: make(map[string]*cachedFile)})
+}
+
+// device serves requests in the order of their arrival. A nil device takes no time.
+type device struct {
+	Volume
+
+	mu                sync.Mutex
+	bytes, operations time.Time // up to when each limit is used up
+	files             map[string]*cachedFile
+	journal           struct{ began, ends time.Time } // its latest commit
+}
+
+// cachedFile is what the kernel knows of a file.
+type cachedFile struct {
+	from, to  int64 // the dirty range
+	size      int64
+	grown     bool // since its last sync
+	writtenAt time.Time
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// submitLocked returns when a request will be complete.
+func (d *device) submitLocked(bytes int64) time.Time {
+	now := time.Now()
+	after := func(used time.Time, seconds float64) time.Time {
+		return later(used, now.Add(-burst)).Add(time.Duration(seconds * float64(time.Second)))
+	}
+
+	d.bytes = after(d.bytes, float64(bytes)/d.BytesPerSecond)
+	d.operations = after(d.operations, float64((bytes+operationBytes-1)/operationBytes)/d.IOPS)
+	return later(now, later(d.bytes, d.operations)).Add(d.Latency)
+}
+
+// flushLocked starts to write a file's dirty pages, and returns when all of its writes will be complete.
+func (d *device) flushLocked(f *cachedFile) time.Time {
+	if f.to > f.from {
+		f.writtenAt = d.submitLocked(((f.to+pageBytes-1)/pageBytes - f.from/pageBytes) * pageBytes)
+		f.from, f.to = 0, 0
+	}
+	return f.writtenAt
+}
+
+func (d *device) fileLocked(name string) *cachedFile {
+	if d.files[name] == nil {
+		d.files[name] = &cachedFile{}
+		if info, err := os.Stat(name); err == nil && isWAL(name) {
+			d.files[name].size = info.Size()
+		}
+	}
+	return d.files[name]
+}
+
+func isWAL(name string) bool { return strings.HasSuffix(name, ".redo") }
+
+// mayWait is false where a mutex may be held. A checkpoint that commits the entries of a running round keeps that round
+// waiting under a partition's lock.
+func mayWait(name string) bool {
+	if !isWAL(name) {
+		return strings.HasSuffix(name, ".log")
+	}
+
+	var callers [24]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
+	var commits bool
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		commits = commits || strings.HasSuffix(frame.Function, ".commitLocked")
+		if commits && strings.HasSuffix(frame.Function, ".checkpointIf") {
+			return false
+		}
+	}
+	return true
+}
+
+// write dirties the page cache. The write-ahead log uses direct I/O instead.
+func (d *device) write(name string, off, n int64) {
+	if d == nil {
+		return
+	}
+
+	d.mu.Lock()
+	f := d.fileLocked(name)
+	if f.to == f.from {
+		f.from, f.to = off, off
+	}
+	f.from, f.to = min(f.from, off), max(f.to, off+n)
+	f.grown = f.grown || off+n > f.size
+	f.size = max(f.size, off+n)
+	d.mu.Unlock()
+
+	if !isWAL(name) {
+		return
+	}
+	if done := d.startWriteback(name); mayWait(name) {
+		time.Sleep(time.Until(done))
+	}
+}
+
+func (d *device) startWriteback(name string) (done time.Time) {
+	if d == nil {
+		return done
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.flushLocked(d.fileLocked(name))
+}
+
+func (d *device) sync(name string) {
+	if d == nil {
+		return
+	}
+
+	d.mu.Lock()
+	f := d.fileLocked(name)
+	done := d.flushLocked(f)
+	grown := f.grown
+	f.grown = false
+	waits := mayWait(name)
+	if grown && !waits {
+		d.submitLocked(pageBytes)
+	}
+	d.mu.Unlock()
+
+	if !waits {
+		return
+	}
+	time.Sleep(time.Until(done))
+	if grown {
+		d.commitJournal()
+	}
+}
+
+func (d *device) syncAll() {
+	if d == nil {
+		return
+	}
+
+	var done time.Time
+	d.mu.Lock()
+	for _, name := range slices.Sorted(maps.Keys(d.files)) {
+		done = later(done, d.flushLocked(d.files[name]))
+		d.files[name].grown = false
+	}
+	d.mu.Unlock()
+
+	time.Sleep(time.Until(done))
+	d.commitJournal()
+}
+
+// commitJournal waits for a commit that begins after the call. Callers share it.
+func (d *device) commitJournal() {
+	for asked, covered := time.Now(), false; !covered; {
+		d.mu.Lock()
+		j := &d.journal
+		if now := time.Now(); j.began.Before(asked) && !now.Before(j.ends) {
+			j.began = now
+			j.ends = d.submitLocked(journalBytes)
+		}
+		covered = !j.began.Before(asked)
+		ends := j.ends
+		d.mu.Unlock()
+
+		time.Sleep(time.Until(ends))
+	}
+}
