@@ -27,7 +27,7 @@ var apps = []app{
 	"java", "java.rack", "java.848", "java.share", "java.txn", "java.view", "java.single", "java.tuned",
 	"librdkafka", "librdkafka.rack", "librdkafka.848", "librdkafka.single", "librdkafka.tuned",
 	"aiokafka", "aiokafka.all", "aiokafka.tuned",
-	"kafkajs", "kafkajs.rack", "kafkajs.single", "kafkajs.tuned",
+	"kafkajs", "kafkajs.rack", "kafkajs.single", "kafkajs.batch", "kafkajs.tuned",
 	"franz-go", "franz-go.rack", "franz-go.share", "franz-go.single", "franz-go.tuned",
 	"sarama", "sarama.all", "sarama.rack", "sarama.tuned",
 	"kafka-go", "kafka-go.all", "kafka-go.tuned",

@@ -27,6 +27,7 @@ type broker interface {
 	Kill()
 	Signal(syscall.Signal)
 	Running() bool
+	PID() int
 }
 
 // settings returns what both systems share. The spare broker is in the rack of the faulty one.
@@ -46,10 +47,15 @@ func (r *rig) newSluice(id int, dir string) broker {
 	secret := filepath.Join(r.t.TempDir(), "secret")
 	must(r.t, os.WriteFile(secret, []byte("the-secret-of-the-cluster-of-the-drill"), 0o600))
 
+	settings := r.settings(id, dir)
+	if id == faulty && r.logDir != "" {
+		settings = append(settings, "sluice.wal.dir="+r.logDir)
+	}
+
 	return cluster.New(r.t, cluster.Options{
 		Address: r.net.Address(id, clientPort),
 		Within:  r.net.Within(id),
-		Overrides: append(r.settings(id, dir),
+		Overrides: append(settings,
 			"sluice.peer.listener="+r.net.Address(id, peerPort),
 			"sluice.seeds="+strings.Join(r.addresses(peerPort, 1, 2, 3), ","),
 			"sluice.peer.secret.file="+secret,
@@ -107,6 +113,8 @@ func (k *kafka) Launch() error {
 	}()
 	return nil
 }
+
+func (k *kafka) PID() int { return k.process.Pid }
 
 func (k *kafka) Running() bool {
 	select {

@@ -5,11 +5,13 @@
 //
 // Each fault gets a new cluster, with a network namespace for each broker. Broker 3 fails. It leads one of the three partitions
 // of each application, coordinates its group and transactions, and is its first bootstrap server. -roles selects among these.
+// The faults hung-log and slow-disk need a load to matter, so they add one of 1 MiB/s. Kafka has no volume for the first.
 //
 // An application writes to its own topic and reads it in a group. Its name is a client, followed by options after dots:
 //
 //	all    has no other option
 //	single has one leader for all partitions, so its producer needs only that broker
+//	batch  sends to all three partitions in one call, and repeats a failed call itself
 //	rack   reads from the rack of broker 3
 //	848    uses the consumer group protocol of KIP-848
 //	share  reads in a share group

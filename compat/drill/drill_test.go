@@ -56,6 +56,10 @@ func TestDrill(t *testing.T) {
 		var onKafka map[app]outcome
 		for _, system := range selectedSystems {
 			t.Run(name+"/"+system, func(t *testing.T) {
+				if f.needsLogDisk && system == "kafka" {
+					t.Skip("Kafka has no write-ahead log")
+				}
+
 				selected := chooseApps(t, system)
 				outcomes := newRig(t, net, system, f).measure(f, selected)
 				columns = append(columns, column{title: name + ", " + system, outcomes: outcomes})

@@ -23,6 +23,8 @@ type fault struct {
 	requires   []requirement
 	needsSpare bool
 	needsDisk  bool
+	// needsLogDisk gives the write-ahead log a volume of its own.
+	needsLogDisk bool
 }
 
 var faults = []fault{
@@ -35,6 +37,8 @@ var faults = []fault{
 	{name: "drain", begin: drain, requires: []requirement{continues, noSendFails}, needsSpare: true},
 	{name: "full-disk", begin: fillDisk, requires: []requirement{continues}, needsDisk: true},
 	{name: "hung-disk", begin: hangDisk, requires: []requirement{continues}, needsDisk: true},
+	{name: "hung-log", begin: underLoad(hangDisk), requires: []requirement{quick}, needsLogDisk: true},
+	{name: "slow-disk", begin: underLoad(slowDisk), requires: []requirement{continues}, needsDisk: true},
 	{name: "freeze", begin: freeze},
 	{name: "vanish", begin: cut([]int{faulty}, 1, 2, netns.Clients), requires: []requirement{quickIfTuned}},
 	{name: "rack", begin: cut([]int{faulty, spare}, 1, 2, netns.Clients), requires: []requirement{quickIfTuned}, needsSpare: true},

@@ -1,13 +1,14 @@
 package drill
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 	"time"
 )
 
 const (
-	// tunedLimit is the wait that the manual states for its settings and for Sluice's commands.
+	// tunedLimit is the wait that the manual states for its settings, for Sluice's commands and for a hung volume.
 	tunedLimit = 15 * time.Second
 	// noise is the difference between two runs that one more backoff of a client explains.
 	noise = 5 * time.Second
@@ -72,9 +73,12 @@ func quickIfTuned(r result) string {
 	if !r.app.has("tuned") && r.app != "sluice" {
 		return ""
 	}
+	return cmp.Or(quick(r), noSendFails(r))
+}
 
+func quick(r result) string {
 	if r.stuck() || r.longest() > tunedLimit {
 		return fmt.Sprint("did not continue within ", tunedLimit)
 	}
-	return noSendFails(r)
+	return ""
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -35,6 +36,7 @@ type rig struct {
 	victim  broker
 	// disk is the mount point of the victim's file system, if the fault needs one.
 	disk   string
+	logDir string // the victim's sluice.wal.dir, if it is on that file system
 	client *kgo.Client
 	admin  *kadm.Client
 }
@@ -56,6 +58,11 @@ func newRig(t *testing.T, net *netns.Network, system string, f fault) *rig {
 		if id == faulty && f.needsDisk {
 			must(t, cluster.MountDisk(t, dir, diskMiB))
 			r.disk = dir
+		}
+		if id == faulty && f.needsLogDisk {
+			r.disk = t.TempDir()
+			must(t, cluster.MountDisk(t, r.disk, diskMiB))
+			r.logDir = filepath.Join(r.disk, "log")
 		}
 		brokers = append(brokers, create(id, dir))
 	}
@@ -108,6 +115,15 @@ func (r *rig) prepare(a app) string {
 	}
 
 	name := string(a)
+	r.createTopic(name, layout)
+	if a.has("view") {
+		r.sluice("topic", "create", name+".out", "-c", "view.source="+name, "-c", "view.filter=value != 'none'")
+	}
+	group := r.keyOf(name, r.admin.FindGroupCoordinators)
+	return strings.Join([]string{name, group, r.keyOf(name, r.admin.FindTxnCoordinators)}, ",")
+}
+
+func (r *rig) createTopic(name string, layout [][]int32) {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for p, replicas := range layout {
 		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: replicas}
@@ -118,12 +134,6 @@ func (r *rig) prepare(a app) string {
 	resp, err := req.RequestWith(r.t.Context(), r.client)
 	must(r.t, err)
 	must(r.t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
-
-	if a.has("view") {
-		r.sluice("topic", "create", name+".out", "-c", "view.source="+name, "-c", "view.filter=value != 'none'")
-	}
-	group := r.keyOf(name, r.admin.FindGroupCoordinators)
-	return strings.Join([]string{name, group, r.keyOf(name, r.admin.FindTxnCoordinators)}, ",")
 }
 
 // awaitTopics waits until the bootstrap servers know the topics. A kafka-go group that joins earlier never gets a partition.

@@ -1,11 +1,31 @@
 // The drill's applications on KafkaJS. See ../doc.go.
 const readline = require('readline')
+const { setTimeout: sleep } = require('timers/promises')
 const { Kafka } = require('kafkajs')
 
 const tuned = {
   client: { requestTimeout: 2000 },
   producer: { metadataMaxAge: 3000 },
   consumer: { sessionTimeout: 6000, heartbeatInterval: 1000, maxWaitTimeInMs: 500, retry: { retries: 0 } },
+}
+
+// Sends to all partitions in one call, and repeats a failed call. The client's own retry skips a partition whose new leader
+// has already responded to that call, and reports success.
+async function startBatches(kafka, topic) {
+  const producer = kafka.producer({ retry: { retries: 0 } })
+  await producer.connect()
+
+  const due = []
+  return async n => {
+    if (due.push(n) < 3) return
+
+    const numbers = due.splice(0)
+    const messages = numbers.map(value => ({ partition: value % 3, value }))
+    while (!await producer.send({ topic, messages }).catch(error => console.error(topic, error.message))) {
+      await sleep(300)
+    }
+    numbers.forEach(value => console.log(`${topic} sent ${value}`))
+  }
 }
 
 // Starts an application, and returns its function that sends a number.
@@ -18,6 +38,8 @@ async function start(brokers, topic, groupId) {
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({ eachMessage: async ({ message }) => console.log(`${topic} read ${message.value}`) })
+
+  if (topic.includes('.batch')) return startBatches(kafka, topic)
 
   const producer = kafka.producer(settings.producer)
   await producer.connect()
