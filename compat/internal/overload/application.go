@@ -21,6 +21,9 @@ const (
 	patience = 90 * time.Second
 )
 
+// ErrAcknowledgement marks a failed acknowledgement of a job in Result.Failures.
+var ErrAcknowledgement = errors.New("acknowledge a job")
+
 // Topics are those of an Application. They must exist. The names also serve for its groups and its transactional id.
 type Topics struct{ Events, Ledger, Jobs string }
 
@@ -67,7 +70,11 @@ func Start(ctx context.Context, seeds []string, topics Topics, opts ...kgo.Opt) 
 	lost := func(context.Context, *kgo.Client, map[string][]int32) {
 		a.fail(errors.New("a group member was removed"))
 	}
-	acknowledged := func(_ *kgo.Client, results kgo.ShareAckResults) { a.fail(results.Error()) }
+	acknowledged := func(_ *kgo.Client, results kgo.ShareAckResults) {
+		if err := results.Error(); err != nil {
+			a.fail(fmt.Errorf("%w: %w", ErrAcknowledgement, err))
+		}
+	}
 	for _, part := range []struct {
 		run  func(context.Context, *kgo.Client)
 		opts []kgo.Opt

@@ -1,0 +1,162 @@
+//go:build synctests
+
+package overload
+
+import (
+	"errors"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+)
+
+// fault is one of package drill, on broker 3. The loss of a rack is like that of one machine here.
+type fault struct {
+	name string
+	// begin returns the function that ends the fault.
+	begin      func(*faultRig) (end func())
+	needsSpare bool
+	// inCI is on how many of the layouts CI runs it.
+	inCI int
+}
+
+var faults = []fault{
+	{name: "stop", begin: stop, inCI: 1},
+	{name: "kill", begin: kill, inCI: 2},
+	{name: "pause", begin: pause, inCI: 1},
+	{name: "isolate", begin: cut(1, 2), inCI: 1},
+	{name: "link", begin: cut(1), inCI: 1},
+	{name: "reassign", begin: reassign, needsSpare: true, inCI: 1},
+	{name: "drain", begin: drain, needsSpare: true, inCI: 1},
+	{name: "full-disk", begin: fillDisk, inCI: 1},
+	{name: "hung-disk", begin: hangDisk},
+	{name: "hung-log", begin: hangLog, inCI: 2},
+	{name: "slow-disk", begin: slowDisk, inCI: 1},
+	{name: "freeze", begin: freeze},
+	{name: "vanish", begin: vanish},
+}
+
+func (r *faultRig) revive() {
+	if !r.victim.Running() {
+		r.Start(3)
+	}
+}
+
+func stop(r *faultRig) func() {
+	r.Stop(3)
+	return r.revive
+}
+
+func kill(r *faultRig) func() {
+	r.victim.Kill()
+	return r.revive
+}
+
+// liftLimits lets the victim truncate its logs, or write on a full disk. Both hold a mutex, under which a wait for the
+// volume would stop the clock.
+func (r *faultRig) liftLimits() {
+	bubble.UseVolume(r.victim, bubble.Volume{BytesPerSecond: 1 << 50, IOPS: 1 << 50})
+}
+
+func freeze(r *faultRig) func() {
+	r.liftLimits()
+	r.victim.Signal(syscall.SIGSTOP)
+	return func() { r.victim.Signal(syscall.SIGCONT) }
+}
+
+func pause(r *faultRig) func() {
+	for _, length := range []time.Duration{600 * time.Millisecond, 800 * time.Millisecond, time.Second} {
+		resume := freeze(r)
+		time.Sleep(length)
+		resume()
+		time.Sleep(2 * time.Second)
+	}
+	return func() {}
+}
+
+func cut(others ...int) func(*faultRig) func() {
+	return func(r *faultRig) func() {
+		r.liftLimits()
+
+		var heal []func()
+		for _, other := range others {
+			heal = append(heal, bubble.Cut(r.victim, r.Brokers[other-1]))
+		}
+
+		return func() {
+			for _, f := range heal {
+				f()
+			}
+		}
+	}
+}
+
+func vanish(r *faultRig) func() {
+	bubble.Vanish(r.victim)
+	return func() {}
+}
+
+// reassign moves the victim's replicas of the load to the broker that lacks one.
+func reassign(r *faultRig) func() {
+	topics, err := r.admin.ListTopics(r.T.Context(), "bulk")
+	r.Must(err)
+
+	var moves kadm.AlterPartitionAssignmentsReq
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if slices.Contains(p.Replicas, 3) {
+			moves.Assign(p.Topic, p.Partition, []int32{1, 2, 4})
+		}
+	})
+	results, err := r.admin.AlterPartitionAssignments(r.T.Context(), moves)
+	r.Must(errors.Join(err, results.Error()))
+	return func() {}
+}
+
+func drain(r *faultRig) func() {
+	r.Sluice("config set broker sluice.balancer.enable=true")
+	r.Sluice("cluster drain 3")
+	return func() {}
+}
+
+func fillDisk(r *faultRig) func() {
+	const capacity = 1 << 30
+	r.liftLimits()
+	bubble.SetDisk(r.victim, capacity, capacity)
+
+	return func() {
+		bubble.SetDisk(r.victim, 100*capacity, 0)
+		r.revive()
+	}
+}
+
+func (r *faultRig) replaceVolume(v bubble.Volume) func() {
+	bubble.UseVolume(r.victim, v)
+	return r.liftLimits
+}
+
+func slowDisk(r *faultRig) func() {
+	slow := r.volume
+	slow.BytesPerSecond /= 8
+	slow.IOPS /= 8
+	return r.replaceVolume(slow)
+}
+
+// hangLog blocks the commit rounds, while the disk probe succeeds.
+func hangLog(r *faultRig) func() {
+	hung := r.volume
+	hung.Latency = faultLimit
+	return r.replaceVolume(hung)
+}
+
+func hangDisk(r *faultRig) func() {
+	bubble.SlowProbe(r.victim, faultLimit)
+	hangLog(r)
+
+	return func() {
+		r.victim.Kill() // It exits by itself after 20 s.
+		r.revive()
+	}
+}
