@@ -34,7 +34,7 @@ var netKeys = []Key{
 	},
 	{
 		Name: "controller.listener.names", Type: List, Null: true,
-		Doc: "The controller listeners among 'listeners'. The first serves other nodes and --bootstrap-controller. " +
+		Doc: "The controller listeners among 'listeners'. All serve --bootstrap-controller, and the first also other nodes. " +
 			"Producers and consumers cannot use them.",
 	},
 	{

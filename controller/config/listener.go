@@ -93,6 +93,41 @@ func (s *Static) listeners() (listenerSet, error) {
 	return set, errors.Join(errs...)
 }
 
+// FurtherControllerListeners returns the entries of listeners that have a later name of controller.listener.names. They
+// serve only --bootstrap-controller. The error names those that are left out because they have no valid protocol.
+func (s *Static) FurtherControllerListeners() ([]Listener, error) {
+	var p Peer
+	names := s.controllerNames()
+	if len(names) < 2 || s.IsBrokerOnly() || s.peerListener(&p) != nil {
+		return nil, nil
+	}
+
+	var further []Listener
+	var errs []error
+	for i, name := range names {
+		l, _ := s.named("listeners", name) // NewStatic has checked the syntax.
+		isFurther := i > 0 && !slices.Contains(names[:i], name)
+		isForPeers := name == p.Listener.Name || (l.Port != 0 && l.Addr() == p.Listener.Addr())
+		if l.Name == "" || !isFurther || isForPeers {
+			continue
+		}
+
+		var err error
+		if l.Protocol, err = s.controllerProtocol(name); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		further = append(further, l)
+	}
+	return further, errors.Join(errs...)
+}
+
+// AdvertisedListener returns the entry of advertised.listeners that has a name, if it has a host.
+func (s *Static) AdvertisedListener(name string) (Listener, bool) {
+	l, _ := s.named("advertised.listeners", name) // NewStatic has checked the syntax.
+	return l, l.Host != "" && !net.ParseIP(l.Host).IsUnspecified()
+}
+
 func (s *Static) checkListeners(client []Listener) (errs []error) {
 	if len(client) == 0 && !s.IsDedicatedController() {
 		errs = append(errs, errors.New("listeners names no listener for clients"))

@@ -47,6 +47,12 @@ func (s *Static) listenerWarnings() []Warning {
 				"as in Kafka; to ask for client certificates there, set %s", clientAuth, t.Listener, listenerPrefix(t.Listener)+clientAuth)})
 		}
 	}
+	further, _ := s.FurtherControllerListeners()
+	for _, l := range further {
+		if l.UsesTLS() {
+			encrypted = append(encrypted, l.Name)
+		}
+	}
 	for _, name := range s.Names() {
 		if reason := s.whyUnused(name, encrypted); reason != "" {
 			warnings = append(warnings, Warning{Key: name, Text: fmt.Sprintf("%s: %s has no effect: %s", s.origin[name], name, reason)})

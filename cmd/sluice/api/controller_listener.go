@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strconv"
@@ -27,28 +28,36 @@ var controllerKeys = []kmsg.Key{
 	kmsg.RemoveRaftVoter, kmsg.UnregisterController,
 }
 
-// controllerEndpoint is this node's controller listener. Its name is empty if there is none.
+// controllerEndpoint is this node's controller listeners.
 type controllerEndpoint struct {
-	name string
-	rows []Row
+	first string   // the listener that peers use too, or ""
+	names []string // of all
+	rows  []Row
 }
 
 func newControllerEndpoint(s *config.Static, all []Row) controllerEndpoint {
-	l, ok := s.ControllerListener()
-	if !ok {
-		return controllerEndpoint{}
+	var e controllerEndpoint
+	if l, ok := s.ControllerListener(); ok {
+		e.first = l.Name
+		e.names = append(e.names, l.Name)
 	}
-	return controllerEndpoint{l.Name, slices.DeleteFunc(slices.Clone(all), func(r Row) bool {
+	further, _ := s.FurtherControllerListeners() // The node logs the error.
+	for _, l := range further {
+		e.names = append(e.names, l.Name)
+	}
+
+	e.rows = slices.DeleteFunc(slices.Clone(all), func(r Row) bool {
 		return !slices.Contains(controllerKeys, kmsg.Key(r.Key))
-	})}
+	})
+	return e
 }
 
 func (e *controllerEndpoint) serves(c *server.Conn) bool {
-	if e.name == "" {
+	if len(e.names) == 0 {
 		return false
 	}
 	_, delegated := c.NetConn().(delegatedConn)
-	return !delegated && c.Listener().Name == e.name
+	return !delegated && slices.Contains(e.names, c.Listener().Name)
 }
 
 // offeredOn returns the APIs of a connection's listener.
@@ -78,7 +87,7 @@ func (b *Broker) checkAnonymous(r *Request) error {
 	switch {
 	case secured:
 		return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "the brokers use TLS or SASL, so the controller listener rejects "+
-			"anonymous clients: use --bootstrap-server, or configure SASL or client certificates on listener %s", b.controllerEndpoint.name)
+			"anonymous clients: use --bootstrap-server, or configure SASL or client certificates on listener %s", r.Conn.Listener().Name)
 	case !reachable:
 		return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "no broker accepts anonymous clients from other machines, so "+
 			"the controller listener does not either")
@@ -107,7 +116,12 @@ func (r *Request) authorizeControllers() error {
 }
 
 // controllers lists the nodes with the controller role at the addresses of their controller listeners.
+// The metadata has only the first listener of each. So a further listener names only this node, which forwards requests.
 func (b *Broker) controllers(c *server.Conn) []brokerAddress {
+	if c.Listener().Name != b.controllerEndpoint.first {
+		return []brokerAddress{b.furtherControllerAddress(c)}
+	}
+
 	var all []brokerAddress
 	for _, n := range b.Controller.Image().Nodes() {
 		a := brokerAddress{id: int32(n.ID), listed: true}
@@ -122,6 +136,17 @@ func (b *Broker) controllers(c *server.Conn) []brokerAddress {
 		all = append(all, a)
 	}
 	return all
+}
+
+// furtherControllerAddress returns this node's address for a client on a controller listener that peers do not use.
+func (b *Broker) furtherControllerAddress(c *server.Conn) brokerAddress {
+	a := brokerAddress{id: int32(b.NodeID), listed: true}
+	a.host, a.port = b.Advertise(c)
+	if l, ok := b.Config.Static().AdvertisedListener(c.Listener().Name); ok {
+		a.host = l.Host
+		a.port = cmp.Or(l.Port, a.port)
+	}
+	return a
 }
 
 // tagControllers adds the dedicated controllers to a DescribeCluster response, if the request asks for them.

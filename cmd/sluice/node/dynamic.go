@@ -68,7 +68,7 @@ func (c *clientListeners) start(s *server.Server, shared sharedPort) error {
 	if err := c.reconcile(); err != nil {
 		return err
 	}
-	c.openController()
+	c.openControllers()
 	return nil
 }
 

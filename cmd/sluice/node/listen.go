@@ -56,6 +56,10 @@ func (n *Node) serve(ctx context.Context) error {
 	if l, ok := n.o.Static.ControllerListener(); ok && !n.o.Static.IsDedicatedController() {
 		delete(n.listened, l.Name)
 	}
+	further, _ := n.o.Static.FurtherControllerListeners()
+	for _, l := range further {
+		delete(n.listened, l.Name)
+	}
 	n.advertise.bound(n.listened)
 	return nil
 }

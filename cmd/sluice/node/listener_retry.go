@@ -13,10 +13,10 @@ import (
 
 // listenerRetry holds the wanted listeners that failed to open. clientListeners.mu guards it.
 type listenerRetry struct {
-	unopened   []config.Listener
-	controller bool // the controller listener is to be retried too
-	tracker    *jobs.Tracker
-	wake       func(within time.Duration)
+	unopened    []config.Listener
+	controllers []config.Listener // the controller listeners that are to be retried too
+	tracker     *jobs.Tracker
+	wake        func(within time.Duration)
 }
 
 func openingOf(l config.Listener) jobs.Job { return jobs.Job{Name: "listener_opening", Item: l.Name} }
@@ -29,14 +29,14 @@ func (r *listenerRetry) reset() {
 	r.unopened = nil
 }
 
-// reportController retries the controller listener after an error of the operating system. Any other error comes from
+// reportController retries a controller listener after an error of the operating system. Any other error comes from
 // settings that were written for peers alone.
 func (r *listenerRetry) reportController(l config.Listener, err error) {
-	r.controller = errors.As(err, new(syscall.Errno))
-	if !r.controller {
+	if !errors.As(err, new(syscall.Errno)) {
 		r.tracker.Report(openingOf(l), nil)
 		return
 	}
+	r.controllers = append(r.controllers, l)
 	r.wake(r.tracker.Report(openingOf(l), err))
 }
 
@@ -66,8 +66,11 @@ func (c *clientListeners) reopen(context.Context) time.Duration {
 			c.logUnopened(err)
 		}
 	}
-	if c.retry.controller {
-		c.openController()
+
+	due = c.retry.controllers
+	c.retry.controllers = nil
+	for _, l := range due {
+		c.openController(l)
 	}
 	return task.Idle
 }

@@ -23,8 +23,9 @@ func TestControllerListenerIsRetriedOnlyAfterSystemErrors(t *testing.T) {
 		r.reset()
 
 		reported := len(r.tracker.Failures()) > 0
-		if woken != want || r.controller != want || reported != want {
-			t.Errorf("%v: woken %t, due %t, reported %t", err, woken, r.controller, reported)
+		due := len(r.controllers) > 0
+		if woken != want || due != want || reported != want {
+			t.Errorf("%v: woken %t, due %t, reported %t", err, woken, due, reported)
 		}
 	}
 }

@@ -114,15 +114,26 @@ func (c *clientListeners) addListener(l server.Listener, maxOpen, perSecond int)
 	return c.server.AddListener(l, maxOpen, perSecond)
 }
 
-// openController serves admin clients on the controller listener. A failure does not stop the node, whose peers do not need it.
-func (c *clientListeners) openController() {
+// openControllers serves admin clients on the controller listeners. A failure does not stop the node, whose peers do not need them.
+func (c *clientListeners) openControllers() {
 	static := c.config.Static()
-	l, ok := static.ControllerListener()
-	if !ok {
-		return
+	if l, ok := static.ControllerListener(); ok {
+		c.openController(l)
 	}
+
+	further, err := static.FurtherControllerListeners()
+	if err != nil {
+		c.log.Warn("a controller listener stays closed", "error", err)
+	}
+	for _, l := range further {
+		c.openController(l)
+	}
+}
+
+func (c *clientListeners) openController(l config.Listener) {
+	static := c.config.Static()
 	listener := server.Listener{Name: l.Name, Protocol: l.Protocol, Addr: l.Addr()}
-	err := c.authn.ControllerErr()
+	err := c.authn.ControllerErr(l.Name)
 	if err == nil && l.UsesTLS() {
 		listener.TLS, err = c.keys.openClient(l.Name)
 	}
@@ -130,13 +141,13 @@ func (c *clientListeners) openController() {
 		layers := c.config.Layers()
 		err = c.addListener(listener, layers.ListenerLimit(l.Name, "max.connections"), layers.ListenerLimit(l.Name, acceptRateKey))
 	}
-	if c.authn.ControllerErr() == nil { // That error lasts as long as the settings.
+	if c.authn.ControllerErr(l.Name) == nil { // That error lasts as long as the settings.
 		c.retry.reportController(l, err)
 	}
 	if err != nil {
 		c.keys.remove(l.Name)
 		level := slog.LevelInfo
-		if static.IsDedicatedController() {
+		if first, _ := static.ControllerListener(); l != first || static.IsDedicatedController() {
 			level = slog.LevelWarn
 		}
 		c.log.Log(context.Background(), level, fmt.Sprintf("listener %s does not serve --bootstrap-controller; use --bootstrap-server", l.Name),

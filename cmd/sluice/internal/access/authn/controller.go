@@ -16,9 +16,9 @@ func (l *loader) controllerListener(settings scope) {
 	s, warnings := l.service, len(l.warnings)
 	plain, oauth, scram := slices.Clip(s.plain), slices.Clip(s.oauth), slices.Clip(s.scram)
 	settings.listener = listener.Name
-	s.listeners[listener.Name], s.controllerErr = l.listener(settings, listener)
+	s.listeners[listener.Name], s.controllerErrs[listener.Name] = l.listener(settings, listener)
 	dedicated := settings.static.IsDedicatedController()
-	if !dedicated || s.controllerErr != nil {
+	if !dedicated || s.controllerErrs[listener.Name] != nil {
 		s.plain, s.oauth, s.scram = plain, oauth, scram
 	}
 	switch {
@@ -35,8 +35,21 @@ func (l *loader) controllerListener(settings scope) {
 	}
 }
 
+// furtherControllerListeners loads the logins of the other controller listeners. Their users are not valid for HTTP.
+func (l *loader) furtherControllerListeners(settings scope) {
+	s := l.service
+	plain, oauth, scram := slices.Clip(s.plain), slices.Clip(s.oauth), slices.Clip(s.scram)
+
+	further, _ := settings.static.FurtherControllerListeners() // The node logs the error.
+	for _, listener := range further {
+		settings.listener = listener.Name
+		s.listeners[listener.Name], s.controllerErrs[listener.Name] = l.listener(settings, listener)
+	}
+	s.plain, s.oauth, s.scram = plain, oauth, scram
+}
+
 // HasUsers reports whether any password or token can be valid for HTTP.
 func (s *Service) HasUsers() bool { return s != nil && len(s.plain)+len(s.scram)+len(s.oauth) > 0 }
 
-// ControllerErr returns the reason why the controller listener cannot authenticate clients, or nil.
-func (s *Service) ControllerErr() error { return s.current().controllerErr }
+// ControllerErr returns the reason why a controller listener cannot authenticate clients, or nil.
+func (s *Service) ControllerErr(listener string) error { return s.current().controllerErrs[listener] }

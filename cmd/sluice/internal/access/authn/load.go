@@ -94,7 +94,7 @@ func (l *loader) load(o Options) error {
 	l.network = o.Network
 	global := scope{static: o.Static, read: make(map[string]bool)}
 	s := &Service{
-		clock: o.Clock, image: o.Image, listeners: make(map[string]*Listener),
+		clock: o.Clock, image: o.Image, listeners: make(map[string]*Listener), controllerErrs: make(map[string]error),
 		failureDelay: global.millis("connection.failed.authentication.delay.ms"),
 		hashing:      memory.NewSlots(max(runtime.GOMAXPROCS(0)/2, 1)),
 	}
@@ -127,6 +127,7 @@ func (l *loader) load(o Options) error {
 	}
 	markPeerSettings(global)
 	l.controllerListener(global)
+	l.furtherControllerListeners(global)
 	l.reportUnread(global)
 	return nil
 }

@@ -107,7 +107,7 @@ type Service struct {
 	// uncertified has only what the listeners accept that require no certificate. It is nil if they accept nothing.
 	uncertified            *Service
 	someRequireCertificate bool
-	controllerErr          error
+	controllerErrs         map[string]error // by listener
 }
 
 // Listener returns the settings of a listener. An unknown listener has no mechanisms.
