@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
@@ -141,6 +142,9 @@ func (b *Broker) admit(r *Request) bool {
 		return true
 	case l.state == loggedIn && (key == kmsg.Produce || key == kmsg.Metadata) && r.EarliestSent().Before(l.expires):
 		return true // A producer's next login may be further back in its socket. No other request outlasts the session.
+	case key == kmsg.ApiVersions && l.state == awaitAuthenticate:
+		b.rejectApiVersions(r, h)
+		return false
 	case l.state == loggedIn:
 		err = errors.New("the session expired and the client did not re-authenticate")
 	default:
@@ -149,6 +153,21 @@ func (b *Broker) admit(r *Request) bool {
 	b.failLogin(r, err)
 	r.NoReply()
 	return false
+}
+
+// rejectApiVersions fails a login that an ApiVersions request interrupts. Kafka returns this error to every API, but that
+// would need the body of an unauthenticated request.
+func (b *Broker) rejectApiVersions(r *Request, h header) {
+	r.Key, r.Version, r.CorrelationID = h.key, h.version, h.correlation
+	r.row = lookup(b.offeredOn(r.Conn), h.key)
+	if h.version < r.row.Min || h.version > r.row.Max {
+		r.Version = 0
+	}
+
+	resp := kmsg.NewPtrApiVersionsResponse()
+	resp.ErrorCode = kerr.IllegalSaslState.Code
+	b.failLogin(r, errors.New("ApiVersions request between SaslHandshake and SaslAuthenticate"))
+	r.Respond(resp)
 }
 
 // rawToken handles a SASL message without a Kafka header, which follows SaslHandshake version 0.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
@@ -57,4 +58,16 @@ func TestSASLListenerWithoutServiceIsClosed(t *testing.T) {
 	r := newSASLRig(t, nil)
 	r.broker.Authn = nil
 	r.dial().wantClosed("a listener without mechanisms")
+}
+
+func TestApiVersionsAfterHandshakeFailsTheLogin(t *testing.T) {
+	r := newSASLRig(t, map[string]string{"connection.failed.authentication.delay.ms": "0"})
+	eachVersion(t, kmsg.ApiVersions, func(t *testing.T, version int16) {
+		c := r.dial()
+		wantCode(t, "handshake", c.selectPlain(), nil)
+
+		resp := ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), version)
+		wantCode(t, "ApiVersions", resp.ErrorCode, kerr.IllegalSaslState)
+		c.wantClosed("a failed login")
+	})
 }
