@@ -7,11 +7,53 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // describeTopicPartitions answers key 75, version 0: topics in the order of their names, in pages
 // of partitions with a cursor to go on from (KIP-966). ACL: Describe Topic.
+//
+// It waits for a new partition's first election. In Kafka a partition has a leader from its creation, and programs that
+// describe it at once rely on that.
 func (b *Broker) describeTopicPartitions(r *Request) {
+	resp := b.describedPage(r)
+	awaited := b.firstElections(resp)
+	if len(awaited) == 0 {
+		r.Respond(resp)
+		return
+	}
+
+	wait := &leaderWait{r: r, awaited: awaited}
+	if wait.patience() == 0 || !wait.reserve(len(awaited)) {
+		r.Respond(resp)
+		return
+	}
+	wait.resume = func() {
+		wait.memory.Release()
+		r.Respond(b.describedPage(r))
+	}
+	wait.pause()
+}
+
+// firstElections returns the partitions of a response that have had no known leader, and may get one soon.
+func (b *Broker) firstElections(resp *kmsg.DescribeTopicPartitionsResponse) (ids []kafkaproto.PartitionID) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != kerr.LeaderNotAvailable.Code {
+				continue
+			}
+
+			id := b.storedAs(t.TopicID, p.Partition)
+			if last, _ := b.knownLeader(id); last.Term <= 0 && b.electing(id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
+}
+
+// describedPage builds the response from the current state.
+func (b *Broker) describedPage(r *Request) *kmsg.DescribeTopicPartitionsResponse {
 	req := r.Body.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	img := b.Controller.Image()
@@ -21,8 +63,7 @@ func (b *Broker) describeTopicPartitions(r *Request) {
 		i := sort.SearchStrings(names, c.Topic)
 		there := i < len(names) && names[i] == c.Topic
 		if c.Partition < 0 || !there && len(req.Topics) > 0 {
-			r.Respond(refusedCursor(names))
-			return
+			return refusedCursor(names)
 		}
 		names = names[i:]
 		if there {
@@ -48,7 +89,7 @@ func (b *Broker) describeTopicPartitions(r *Request) {
 			break
 		}
 	}
-	r.Respond(resp)
+	return resp
 }
 
 // refusedCursor answers a cursor that no answer of ours can have held.

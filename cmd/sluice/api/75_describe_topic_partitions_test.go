@@ -5,9 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/replica/liveness"
 )
 
 // pageOf writes an answer as topic:partitions, and the cursor behind a slash.
@@ -110,4 +114,41 @@ func TestDescribeTopicPartitionsRefusals(t *testing.T) {
 		}
 		wantCode(t, "cursor", resp.Topics[0].ErrorCode, kerr.InvalidRequest)
 	}
+}
+
+func TestDescribeTopicPartitionsAwaitsOnlyTheFirstElection(t *testing.T) {
+	req := &kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "t"}}, ResponsePartitionLimit: 1}
+	describe := func(r *electionRig, meanwhile func()) (leader int32, waited time.Duration) {
+		began := time.Now()
+		c := r.dial()
+		c.send(req)
+		synctest.Wait()
+		meanwhile()
+
+		resp := c.receive(req).(*kmsg.DescribeTopicPartitionsResponse)
+		return resp.Topics[0].Partitions[0].LeaderID, time.Since(began)
+	}
+
+	inElection(t, func(r *electionRig) {
+		elect := func() { r.peers.setLeader(r.id, liveness.Leader{Node: 8, Term: 1, Live: true}) }
+		if leader, waited := describe(r, elect); leader != 8 || waited > electionLook {
+			t.Errorf("a new partition has the leader %d after %v", leader, waited)
+		}
+
+		r.peers.setDown(8, true)
+		if leader, waited := describe(r, func() {}); leader != -1 || waited != 0 {
+			t.Errorf("a partition that lost its leader has the leader %d after %v", leader, waited)
+		}
+	})
+
+	inElection(t, func(r *electionRig) {
+		for _, limit := range []time.Duration{electionWithin + longestLook, 0} {
+			if leader, waited := describe(r, func() {}); leader != -1 || waited > limit {
+				t.Errorf("a partition that cannot elect has the leader %d after %v", leader, waited)
+			}
+		}
+		if used := r.broker.listings.delayed.Used(); used != 0 {
+			t.Errorf("%d bytes stay reserved", used)
+		}
+	})
 }

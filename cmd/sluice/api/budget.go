@@ -15,7 +15,7 @@ import (
 // a failover does not delay Metadata.
 type listings struct {
 	immediate, waiting *memory.Share
-	delayed            *memory.Share // the bytes of the Metadata requests that wait for a leader, without a slot
+	delayed            *memory.Share // the bytes of the requests that wait for a leader, without a slot
 }
 
 func newListings() listings {

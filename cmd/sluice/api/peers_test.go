@@ -13,7 +13,7 @@ import (
 
 // others are brokers beside the one under test: registered, and alive unless they are down.
 type others struct {
-	mu      sync.Mutex // guards down
+	mu      sync.Mutex // guards down, and leaders while a request waits
 	down    map[kafkaproto.NodeID]bool
 	leaders map[kafkaproto.PartitionID]liveness.Leader
 	elect   func(leader kafkaproto.NodeID, all []engine.Election) []error
@@ -32,8 +32,16 @@ func (o *others) setDown(n kafkaproto.NodeID, down bool) {
 }
 
 func (o *others) Leader(id kafkaproto.PartitionID) (liveness.Leader, bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	l, ok := o.leaders[id]
 	return l, ok
+}
+
+func (o *others) setLeader(id kafkaproto.PartitionID, l liveness.Leader) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.leaders[id] = l
 }
 
 func (o *others) Elect(leader kafkaproto.NodeID, all []engine.Election) []error {

@@ -2,40 +2,24 @@ package api
 
 import (
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/memory"
-)
-
-// longestLook bounds the pause between two looks of a Metadata request, which doubles from electionLook.
-const longestLook = 4 * electionLook
-
-// The memory of a waiting request, beside its decoded body. It includes the stack with which it waits for a slot.
-const (
-	delayedBytes     = 8 << 10
-	delayedPartBytes = 96 // for each partition that it waits for
 )
 
 // metadataOp is a Metadata request whose topics have been created, and which may wait for leaders.
 type metadataOp struct {
-	r      *Request
+	leaderWait
 	req    *kmsg.MetadataRequest
 	failed map[string]error // the topics that could not be created
-
-	began   time.Duration // of the first pause, by the monotonic clock
-	waited  time.Duration
-	awaited []kafkaproto.PartitionID // A look checks only these, because a whole response can be large.
-	held    map[kafkaproto.PartitionID]bool
-	memory  memory.Reservation // of listings.delayed
+	held   map[kafkaproto.PartitionID]bool
 }
 
 func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed map[string]error) {
-	op := &metadataOp{r: r, req: req, failed: failed}
+	op := &metadataOp{leaderWait: leaderWait{r: r}, req: req, failed: failed}
 	op.decide()
 }
 
@@ -58,24 +42,13 @@ func (op *metadataOp) decide() {
 		op.r.Close("")
 	case referral.Wait:
 		op.hold(resp, d)
+		op.resume = op.decide
 		op.pause()
 	case referral.Respond:
 		applyDecision(resp, d)
 		b.tagReplicas(op.req, resp)
 		op.r.Respond(resp)
 	}
-}
-
-// reserve reports whether there is memory for a wait. A request with tagged fields still has its frame.
-func (op *metadataOp) reserve(partitions int) (ok bool) {
-	r := op.r
-	if !r.ParkFrame() {
-		return false
-	}
-
-	size := delayedBytes + min(int(r.cost), unreservedCost) + partitions*delayedPartBytes
-	op.memory, ok = r.broker.listings.delayed.TryReserveFor(r.Conn.Context(), size)
-	return ok
 }
 
 func (op *metadataOp) hold(resp *kmsg.MetadataResponse, d referral.Decision) {
@@ -93,66 +66,6 @@ func (op *metadataOp) hold(resp *kmsg.MetadataResponse, d referral.Decision) {
 	for _, at := range d.Awaited {
 		op.awaited = append(op.awaited, idAt(at))
 	}
-}
-
-func (op *metadataOp) pause() {
-	if op.waited == 0 {
-		op.began = op.r.broker.Clock.Steady()
-	}
-
-	pause := min(op.waited+electionLook, longestLook)
-	op.waited += pause
-	op.r.broker.Clock.AfterFunc(pause, op.look)
-}
-
-func (op *metadataOp) look() {
-	select {
-	case <-op.r.Conn.Context().Done(): // Err would close a connection whose writes with acks=0 are still unread.
-		op.abandon()
-		return
-	default:
-	}
-
-	b := op.r.broker
-	op.waited = max(op.waited, b.Clock.Steady()-op.began) // On a busy machine, pauses last longer than planned.
-
-	for len(op.awaited) > 0 && (b.leads(op.awaited[0]) || !b.electing(op.awaited[0])) {
-		op.awaited = op.awaited[1:]
-	}
-
-	if len(op.awaited) > 0 && op.waited < op.patience() && !b.isolated() {
-		op.pause()
-		return
-	}
-	op.awaited = nil
-	op.decideInTurn()
-}
-
-// decideInTurn takes a slot again, because one election ends the waits of all requests at once. No holder of a slot blocks.
-func (op *metadataOp) decideInTurn() {
-	if b := op.r.broker; b.Scheduler == nil { // A simulation has one goroutine, which must not wait.
-		turn, err := b.listings.immediate.ReserveWithin(op.r.Conn.Context(), 1, 0)
-		if err != nil {
-			op.abandon()
-			return
-		}
-		defer turn.Release()
-	}
-	op.decide()
-}
-
-// abandon ends a request whose connection is gone.
-func (op *metadataOp) abandon() {
-	op.memory.Release()
-	op.r.Nothing()
-}
-
-// patience is zero once the listeners are closing, so that a waiting request does not delay a shutdown.
-func (op *metadataOp) patience() time.Duration {
-	if op.r.broker.draining.Load() {
-		return 0
-	}
-	return op.r.broker.atDistance(electionWithin)
 }
 
 func applyDecision(resp *kmsg.MetadataResponse, d referral.Decision) {

@@ -105,7 +105,7 @@ var Supported = []Row{
 	{Key: 68, Name: "ConsumerGroupHeartbeat", Min: 0, Max: 1, Shown: 0, ACL: "Read Group, Describe Topic", MayBlock: true, serve: (*Broker).consumerGroupHeartbeat, order: ofGroup, coordinated: true},
 	{Key: 69, Name: "ConsumerGroupDescribe", Min: 0, Max: 1, Shown: 0, ACL: "Describe Group, Describe Topic", MayBlock: true, serve: (*Broker).consumerGroupDescribe, order: describesGroups},
 	{Key: 74, Name: "ListConfigResources", Min: 0, Max: 1, Shown: 0, ACL: "DescribeConfigs Cluster", serve: (*Broker).listConfigResources, order: readsMetadata},
-	{Key: 75, Name: "DescribeTopicPartitions", Min: 0, Max: 0, Shown: 0, ACL: "Describe Topic", serve: (*Broker).describeTopicPartitions, order: readsMetadata},
+	{Key: 75, Name: "DescribeTopicPartitions", Min: 0, Max: 0, Shown: 0, ACL: "Describe Topic", MayBlock: true, serve: (*Broker).describeTopicPartitions, order: readsMetadata},
 	{Key: 76, Name: "ShareGroupHeartbeat", Min: 1, Max: 1, Shown: 1, ACL: "Read Group, Describe Topic", MayBlock: true, serve: (*Broker).shareGroupHeartbeat, order: ofGroup, coordinated: true},
 	{Key: 77, Name: "ShareGroupDescribe", Min: 1, Max: 1, Shown: 1, ACL: "Describe Group, Describe Topic", MayBlock: true, serve: (*Broker).shareGroupDescribe, order: describesGroups},
 	{Key: 78, Name: "ShareFetch", Min: 1, Max: 2, Shown: 1, ACL: "Read Group, Read Topic", MayBlock: true, serve: (*Broker).shareFetch, order: acquiresRecords},
