@@ -22,7 +22,7 @@ final class BrokerProcess {
     private final Process process;
     private final Thread logReader;
     private volatile String lastLine = "";
-    private volatile boolean isStopping;
+    private volatile boolean mustRun;
 
     BrokerProcess(int id, Path directory, Properties settings) throws IOException {
         this.id = id;
@@ -53,17 +53,16 @@ final class BrokerProcess {
 
     /** From now on, an exit that the test did not request fails it. */
     void reportCrash() {
-        process.onExit().thenRun(() -> {
-            if (!isStopping) {
-                CurrentTest.get().brokerCrashed("node " + id + " exited with status " + process.exitValue());
-            }
-        });
+        mustRun = true;
+        process.onExit().thenRun(this::checkRunning);
     }
 
     /** Sends signals through the handle, because Process.destroy would also close the log. */
     void stop(boolean gracefully) throws InterruptedException {
-        isStopping = true;
+        checkRunning();
+        mustRun = false;
         if (!process.isAlive()) {
+            logReader.join();
             return;
         }
 
@@ -71,7 +70,9 @@ final class BrokerProcess {
         if (gracefully) {
             process.toHandle().destroy();
             if (!process.waitFor(STOP_SECONDS, TimeUnit.SECONDS)) {
-                CurrentTest.get().brokerCrashed("node " + id + " did not stop in " + STOP_SECONDS + " s");
+                crashed("did not stop in " + STOP_SECONDS + " s");
+            } else if (process.exitValue() != 0) {
+                crashed("exited with status " + process.exitValue() + " after SIGTERM");
             }
         }
 
@@ -80,11 +81,26 @@ final class BrokerProcess {
         logReader.join();
     }
 
+    private void checkRunning() {
+        if (mustRun && !process.isAlive()) {
+            crashed("exited with status " + process.exitValue());
+        }
+    }
+
+    private void crashed(String how) {
+        CurrentTest.get().brokerCrashed("node " + id + " " + how);
+    }
+
     private void copyLog() throws IOException {
         try (BufferedReader log = process.inputReader()) {
             for (String line = log.readLine(); line != null; line = log.readLine()) {
                 lastLine = line;
                 Events.log("node " + id + ": " + line);
+
+                // A test may expect a start to fail, but not in this way.
+                if (line.startsWith("panic: ") || line.startsWith("fatal error: ")) {
+                    crashed("ended with " + line);
+                }
             }
         }
     }

@@ -52,7 +52,7 @@ final class CurrentTest {
         crash = description;
     }
 
-    /** Describes a broker's exit that the test did not request, or returns null. */
+    /** Describes a broker's panic, failed shutdown or exit that the test did not request, or returns null. */
     String crash() {
         return crash;
     }
