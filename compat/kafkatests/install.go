@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -19,6 +20,7 @@ var cheapJVM = []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-Use
 type installation struct {
 	hash       string            // of the harness and its lists
 	classPaths map[string]string // by version
+	agents     map[string]string // Mockito's jar, by version
 	catalog    []method          // in the order of classes.txt
 }
 
@@ -37,7 +39,7 @@ func install(ctx context.Context) (*installation, error) {
 		byVersion[c.Version] = append(byVersion[c.Version], c.Class)
 	}
 
-	installed := &installation{hash: hash, classPaths: map[string]string{}}
+	installed := &installation{hash: hash, classPaths: map[string]string{}, agents: map[string]string{}}
 	methods := map[string][]string{}
 	for version, names := range byVersion {
 		list, err := installed.addVersion(ctx, version, names)
@@ -73,6 +75,12 @@ func (in *installation) addVersion(ctx context.Context, version string, classes 
 		return "", err
 	}
 	libraries := strings.Join(files, ":")
+
+	agent := slices.IndexFunc(files, func(file string) bool { return strings.HasPrefix(filepath.Base(file), "mockito-core-") })
+	if agent < 0 {
+		return "", fmt.Errorf("%s lacks Mockito", jars)
+	}
+	in.agents[version] = files[agent]
 
 	harness, err := cached("harness-"+version+"-"+in.hash, func(dir string) error {
 		return buildHarness(ctx, dir, libraries, classes)

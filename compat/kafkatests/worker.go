@@ -64,6 +64,8 @@ func startWorker(ctx context.Context, r *run, s section) (*worker, error) {
 	}
 
 	args := slices.Concat(namespaces, []string{r.path(dataDir), "java"}, workerFlags, w.properties(r))
+	// Mockito would otherwise attach to its JVM by the process id, which is the same in every namespace.
+	args = append(args, "-javaagent:"+r.installed.agents[s.Version])
 	args = append(args, "-cp", r.installed.classPaths[s.Version], "harness.Worker")
 	ctx, w.kill = context.WithCancel(ctx)
 	w.cmd = exec.CommandContext(ctx, "unshare", args...)
