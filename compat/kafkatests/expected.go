@@ -77,17 +77,16 @@ func (e expectations) lookup(test string, on target) category {
 	return kind
 }
 
-// classify decides whether a test's outcome is expected. No entry excuses a crash.
+// classify decides whether a test's outcome is expected. No entry excuses a crash, or a test that reaches its time limit.
 func (e expectations) classify(r result, on target) category {
 	kind := e.lookup(r.test, on)
-	hasFailed := r.outcome == failed || r.outcome == timedOut
 
 	switch {
 	case r.outcome == passed:
 		return pass
 	case r.outcome == skipped && kind == disabled:
 		return disabled
-	case hasFailed && kind != "" && kind != disabled:
+	case r.outcome == failed && kind != "" && kind != disabled:
 		return kind
 	default:
 		return unexpected

@@ -2,7 +2,7 @@
 // controller. It needs Linux, JDK 17, Maven, unshare and ip.
 //
 //	kafkatests -bin bin/sluice [PATTERN...]    the tests whose Class#method matches a pattern; by default, all
-//	kafkatests -bin bin/sluice -short          the tests of short.txt
+//	kafkatests -bin bin/sluice -short          the tests of short.txt, which CI runs
 //	kafkatests -bin bin/sluice -replicated     Streams and Connect on three brokers with three replicas
 //	kafkatests -kafka PATTERN...               the same tests on Kafka's own broker
 //	kafkatests -install                        only fetch and compile; no other step needs a network
@@ -15,8 +15,11 @@
 // The driver divides the methods of classes.txt into batches for some long-lived JVMs. Each JVM runs one test at a time,
 // and has its own namespaces: a network with only loopback, a file system in memory, and processes that end with it.
 //
-// A run fails if a test fails or is skipped that expected.txt does not list, if a test does not run, or if a broker or a
-// JVM crashes. No test is retried. The run's directory keeps results.tsv and the transcript of each batch with a failure.
+// A run fails if a test fails or is skipped that expected.txt does not list, if a test does not run or reaches its time
+// limit, or if a broker or a JVM crashes. No test is retried. An entry excuses any failure of its test, so compare the
+// details in results.tsv with the reasons after a change to the broker's protocol behaviour.
+//
+// The run's directory keeps results.tsv and the transcript of each batch with a failure.
 // Its name is a hash of the binary, the harness and the options, so the same command continues an interrupted run.
 package main
 

@@ -76,7 +76,8 @@ func TestVerdict(t *testing.T) {
 		{name: "a pass", methods: "a", events: "a passed, done"},
 		{name: "an unlisted failure", methods: "a", events: "a failed, done", want: "T#a failed"},
 		{name: "an unlisted timeout", methods: "a", events: "a timed out, done", want: "T#a timed out"},
-		{name: "a listed method", methods: "listed", events: "listed[1] failed, listed[2] timed out, done"},
+		{name: "a listed method", methods: "listed", events: "listed[1] failed, listed[2] failed, done"},
+		{name: "a listed timeout", methods: "listed", events: "listed timed out, done", want: "T#listed timed out"},
 		{name: "a listed test", methods: "partly", events: "partly[1] passed, partly[2] failed, done"},
 		{name: "its sibling", methods: "partly", events: "partly[1] failed, done", want: "T#partly[1] failed"},
 
