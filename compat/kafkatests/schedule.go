@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -133,6 +134,9 @@ func (l *lane) runBatch(ctx context.Context, b batch) ([]string, error) {
 
 	if slices.ContainsFunc(results, func(r result) bool { return r.outcome == timedOut }) {
 		l.stopWorker() // The test may have left threads that never end.
+	}
+	if strings.Contains(b.Class, ".mirror.") {
+		l.stopWorker() // These classes count the metrics in a static map that they share and never clear.
 	}
 	if !l.run.options.debug && !slices.ContainsFunc(results, isFailure) {
 		os.Remove(transcript.Name())
