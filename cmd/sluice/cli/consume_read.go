@@ -28,8 +28,9 @@ type reader struct {
 	opts     []kgo.Opt
 	open     offsets.Spans // what is left of each partition's range
 	bounded  bool
-	left     int64       // records of -n that are still to come; MaxInt64 without a bound
-	group    *assignment // nil without a group
+	left     int64         // records of -n that are still to come; MaxInt64 without a bound
+	group    *assignment   // nil without a group
+	taken    []*kgo.Record // the group's records whose output is not yet written
 	fetches  *fetchCounter
 	failures pollFailures
 	progress *progress
@@ -138,7 +139,7 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 			return e.ctx.Err()
 		}
 		n, err := r.take(c, p, got)
-		if err := errors.Join(err, p.flush()); err != nil {
+		if err := errors.Join(err, r.flush(c, p)); err != nil {
 			return err
 		}
 		if n > 0 {
@@ -195,6 +196,20 @@ func (r *reader) take(c *client, p *printer, got kgo.Fetches) (n int, err error)
 	return n, err
 }
 
+// flush writes the output of one poll. The group may commit those records only after that has succeeded.
+func (r *reader) flush(c *client, p *printer) error {
+	taken := r.taken
+	r.taken = nil
+	if err := p.flush(); err != nil {
+		return err
+	}
+
+	for _, rec := range taken { // One call would sort them.
+		c.MarkCommitRecords(rec)
+	}
+	return nil
+}
+
 // one prints a record if it is in the range, and closes the partition at the range's end.
 func (r *reader) one(c *client, p *printer, fp *kgo.FetchPartition, rec *kgo.Record) error {
 	k := service.Partition{Topic: rec.Topic, Number: rec.Partition}
@@ -215,7 +230,7 @@ func (r *reader) one(c *client, p *printer, fp *kgo.FetchPartition, rec *kgo.Rec
 		r.open[k] = span
 	}
 	if r.group != nil {
-		c.MarkCommitRecords(rec)
+		r.taken = append(r.taken, rec)
 	}
 	if r.bounded && rec.Offset >= span.To-1 {
 		r.close(c, k)

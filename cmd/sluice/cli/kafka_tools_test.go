@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -197,6 +198,28 @@ func TestConsoleConsumerWaitsForItsTopic(t *testing.T) {
 
 		if code := consumer.wait(); code != 0 || consumer.out.String() != "first\n" {
 			t.Errorf("exit code %d, %q, %s", code, consumer.out.String(), consumer.errOut.String())
+		}
+	})
+}
+
+type failingOutput struct{ err error }
+
+func (w failingOutput) Write([]byte) (int, error) { return 0, w.err }
+
+// TestGroupKeepsUnwrittenRecords is a consumer whose disk is full, or whose reader is gone.
+func TestGroupKeepsUnwrittenRecords(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("1\n2\n", "produce", "orders")
+		console := "kafka-console-consumer --topic orders --group billing --from-beginning --timeout-ms 5000 --bootstrap-server " + f.addr
+
+		for _, command := range []string{console, "consume orders -g billing -e"} {
+			for _, err := range []error{syscall.ENOSPC, syscall.EPIPE} {
+				f.start(t.Context(), nil, failingOutput{err}, io.Discard, words(command)...)
+			}
+		}
+		if got := f.ok("", "consume", "orders", "-g", "billing", "-e"); got != "1\n2\n" {
+			t.Errorf("the next run printed %q", got)
 		}
 	})
 }
