@@ -32,6 +32,8 @@ type consumeFlags struct {
 	offsets   offsets.Range
 	placed    bool // -o named an offset
 	discovery topicDiscovery
+	// commitStart is true for Kafka's console consumer.
+	commitStart bool
 	// keep tells which records are printed and counted; nil: all.
 	keep func(*kgo.Record) bool
 }
@@ -67,6 +69,7 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
 			if err := o.check(e); err != nil {
 				return err
 			}
+			o.commitStart = e.records.Format != nil
 			if o.regex {
 				return e.consumeMatching(&o, args)
 			}

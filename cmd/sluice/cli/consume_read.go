@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
@@ -94,6 +95,9 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 		return r, failf(exitConflict, "group %q is a share group; add --share", o.group)
 	}
 	spans, err := o.resolve(ctx, c, topics)
+	if o.commitStart {
+		r.opts = append(r.opts, commitStart(spans))
+	}
 	if err = cmp.Or(groups.ProtectProgress("consume with", o.group, topics...), err); err != nil || !r.bounded {
 		return r, err
 	}
@@ -110,6 +114,26 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 		}
 	}
 	return r, nil
+}
+
+// commitStart makes a member commit its start in each partition without a committed offset, as Java's consumer does.
+// Otherwise the group's next run would start at a later end, and skip the records in between.
+func commitStart(spans offsets.Spans) kgo.Opt {
+	return kgo.OnOffsetsFetched(func(_ context.Context, c *kgo.Client, resp *kmsg.OffsetFetchResponse) error {
+		starts := map[string]map[int32]kgo.EpochOffset{}
+		for _, t := range resp.Groups[0].Topics { // The client has checked that the response has its group.
+			starts[t.Topic] = map[int32]kgo.EpochOffset{}
+			for _, p := range t.Partitions {
+				span, known := spans[service.Partition{Topic: t.Topic, Number: p.Partition}]
+				if known && p.ErrorCode == 0 && p.Offset < 0 {
+					starts[t.Topic][p.Partition] = kgo.EpochOffset{Epoch: -1, Offset: span.From}
+				}
+			}
+		}
+
+		c.SetOffsets(starts) // That also marks them for the next commit.
+		return nil
+	})
 }
 
 // run reads and prints until nothing is left to come.

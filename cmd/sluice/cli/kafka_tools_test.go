@@ -224,6 +224,29 @@ func TestGroupKeepsUnwrittenRecords(t *testing.T) {
 	})
 }
 
+// TestConsoleConsumerResumesWhereItStarted is a script that creates its group first, and reads the new records later.
+func TestConsoleConsumerResumesWhereItStarted(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", "topic", "create", "orders", "-p", "2")
+		f.ok("old\n", "produce", "orders", "-p", "0")
+		consume := func(flags, want string) {
+			t.Helper()
+			r := f.runKafka("", "kafka-console-consumer --topic orders --group billing --bootstrap-server "+f.addr+" "+flags)
+			if r.code != 0 || r.out != want {
+				t.Fatalf("%s: exit code %d, %q, want %q: %s", flags, r.code, r.out, want, r.errOut)
+			}
+		}
+
+		consume("--timeout-ms 5000", "")
+		f.ok("1\n2\n", "produce", "orders", "-p", "0")
+		consume("--timeout-ms 5000 --max-messages 1", "1\n")
+		consume("--timeout-ms 5000", "2\n")
+		f.ok("3\n", "produce", "orders", "-p", "1")
+		consume("--timeout-ms 5000", "3\n")
+	})
+}
+
 func TestKafkaTopicsSparesInternalTopics(t *testing.T) {
 	isolated(t, func(t *testing.T) {
 		f := start(t)
