@@ -247,6 +247,27 @@ func TestConsoleConsumerResumesWhereItStarted(t *testing.T) {
 	})
 }
 
+// TestConsoleProducerSendsOnInterrupt presses Ctrl-C while a line waits for its batch.
+func TestConsoleProducerSendsOnInterrupt(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", "topic", "create", "orders")
+		in, keyboard := io.Pipe()
+		defer keyboard.Close()
+
+		producer := f.background(in, words("kafka-console-producer --topic orders --timeout 30000 --bootstrap-server "+f.addr)...)
+		if _, err := io.WriteString(keyboard, "last words\n"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+
+		code := producer.stop()
+		if got := f.ok("", "consume", "orders", "-e"); code != exitInterrupted || got != "last words\n" {
+			t.Errorf("exit code %d, and the topic has %q: %s", code, got, producer.errOut.String())
+		}
+	})
+}
+
 func TestKafkaTopicsSparesInternalTopics(t *testing.T) {
 	isolated(t, func(t *testing.T) {
 		f := start(t)

@@ -258,6 +258,10 @@ func (p *producing) run(c *client, next func() (*kgo.Record, error)) error {
 			}
 		}
 	}()
+	sending := p.e.ctx
+	if p.e.records.Parse != nil { // Ctrl-C is the usual end of Kafka's console producer, which then sends what it holds.
+		sending = context.WithoutCancel(sending)
+	}
 	for {
 		select {
 		case got := <-reads:
@@ -268,7 +272,7 @@ func (p *producing) run(c *client, next func() (*kgo.Record, error)) error {
 				return failf(exitFailed, "read the input: %w", got.err)
 			}
 			p.unbatched.count.Add(1)
-			c.Produce(p.e.ctx, got.r, p.acked)
+			c.Produce(sending, got.r, p.acked)
 		case <-p.failed:
 			return nil
 		case <-p.e.ctx.Done():
