@@ -147,6 +147,7 @@ func TestKafkaCommandsNameTheChange(t *testing.T) {
 		"kafka-console-consumer" + to + "--topic a --property print.epoch=true":        "print.epoch is not supported",
 		"kafka-configs" + to + "--alter --user a --add-config producer_byte_rate=1":    `use "sluice quota"`,
 		"kafka-acls" + to + "--remove --allow-principal User:a --topic a":              "needs --force",
+		"kafka-acls" + to + "--list --cluster other":                                   "no name other than kafka-cluster",
 		"kafka-consumer-groups" + to + "--describe --group a --members":                `use "sluice group"`,
 		"kafka-reassign-partitions" + to + "--list":                                    `use "sluice partition move"`,
 		"kafka-configs" + to + "--alter --topic a --add-config cleanup.policy=[delete": "must end with a bracket",

@@ -15,8 +15,8 @@ import (
 
 const (
 	resourceFlags = "topic group transactional-id cluster resource-pattern-type force"
-	aclFlags      = connectionFlags + ` add remove list topic=* group=* transactional-id=* cluster resource-pattern-type= force principal=*
-		allow-principal=* deny-principal=* allow-host=* deny-host=* operation=* producer consumer idempotent`
+	aclFlags      = connectionFlags + ` add remove list topic=* group=* transactional-id=* cluster=?kafka-cluster resource-pattern-type= force
+		principal=* allow-principal=* deny-principal=* allow-host=* deny-host=* operation=* producer consumer idempotent`
 )
 
 func acls(c *call) error {
@@ -27,6 +27,10 @@ func acls(c *call) error {
 	pattern, err := parseEnum(cmp.Or(c.get("resource-pattern-type"), "literal"), acl.AnyPattern, acl.Prefixed)
 	if err != nil {
 		return err
+	}
+	// Kafka's --cluster is a switch, but many scripts add the resource's name, which Kafka ignores.
+	if name := strings.TrimSpace(c.get("cluster")); name != "" && name != acl.Cluster().Name {
+		return usagef("--cluster takes no name other than %s", acl.Cluster().Name)
 	}
 	if action == "list" {
 		return c.listACLs(pattern)
