@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/controller/config"
@@ -23,12 +24,19 @@ import (
 // imageConfigFile is the broker's configuration in Sluice's images.
 const imageConfigFile = "/etc/sluice/server.properties"
 
-// containerRoot returns the root directory if the command runs in a container that has a broker's configuration.
+// containerRoot returns the root directory if the command runs in one of Sluice's images, or in another
+// container that has a broker's configuration.
 func (e *env) containerRoot() (root string, ok bool) {
 	if e.testContainer != "" {
 		return e.testContainer, true
 	}
-	if _, err := os.Stat(imageConfigFile); err != nil || e.surroundings.Network != nil {
+	if e.surroundings.Network != nil {
+		return "", false
+	}
+	if startup.InImage() { // A mount over /etc/sluice can hide the configuration file.
+		return "/", true
+	}
+	if _, err := os.Stat(imageConfigFile); err != nil {
 		return "", false
 	}
 
