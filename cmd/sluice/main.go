@@ -12,5 +12,5 @@ import (
 
 func main() {
 	manual.Files, manual.Changelog = docs.Files, sluice.Changelog
-	os.Exit(cli.Main(cli.Arguments(os.Args), os.Environ(), os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(cli.Main(os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr))
 }

@@ -326,7 +326,7 @@ func TestKafkaCommandsOutliveTheirReader(t *testing.T) {
 	}
 }
 
-func TestArguments(t *testing.T) {
+func TestLinkNames(t *testing.T) {
 	for program, want := range map[string][]string{
 		"/opt/kafka/bin/kafka-topics.sh": {"kafka-topics", "x"},
 		"kafka-topics":                   {"kafka-topics", "x"},
@@ -335,7 +335,7 @@ func TestArguments(t *testing.T) {
 		"kafka-sluice":                   {"x"},
 		"kafka-topics/sluice":            {"x"},
 	} {
-		if got := Arguments([]string{program, "x"}); !slices.Equal(got, want) {
+		if got := withLinkName(program, []string{"x"}); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", program, got, want)
 		}
 	}

@@ -17,13 +17,12 @@ func program(name string) func(e *env, args []string) error {
 	return nil
 }
 
-// Arguments returns the arguments for Main, given those of the process. If the binary was called through a link
-// such as kafka-topics or kafka-topics.sh, they start with that command's name.
-func Arguments(argv []string) []string {
-	if name := strings.TrimSuffix(filepath.Base(argv[0]), ".sh"); program(name) != nil {
-		return append([]string{name}, argv[1:]...)
+// withLinkName puts a command's name before its arguments if the binary was called through a link such as kafka-topics or kafka-topics.sh.
+func withLinkName(calledAs string, args []string) []string {
+	if name := strings.TrimSuffix(filepath.Base(calledAs), ".sh"); program(name) != nil {
+		return append([]string{name}, args...)
 	}
-	return argv[1:]
+	return args
 }
 
 // execute runs one command line, and returns its exit code.

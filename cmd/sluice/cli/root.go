@@ -62,7 +62,7 @@ func Main(args, environ []string, stdin io.Reader, stdout, stderr io.Writer) int
 	signal.Notify(signals, endings()...)
 	defer signal.Stop(signals)
 	go interrupts(ctx, signals, cancel)
-	return run(ctx, args, environ, stdin, stdout, stderr)
+	return run(ctx, withLinkName(os.Args[0], args), environ, stdin, stdout, stderr)
 }
 
 // endings are the signals that end a verb cleanly. A terminal that is closed is one, but not to who
