@@ -75,10 +75,11 @@ func (e *env) checkController(ctx context.Context, c *client, ready bool) error 
 func (e *env) checkBroker(ctx context.Context, c *client, ready bool) error {
 	var m kadm.Metadata
 	var self ext.SelfReport
+	var reported bool
 	var err, selfErr error
 	roundtrip.Together(
 		func() { m, err = c.adm.BrokerMetadata(ctx) },
-		func() { self, _, selfErr = c.askSelf(ctx) },
+		func() { self, reported, selfErr = c.askSelf(ctx) },
 	)
 
 	// Without a controller, a broker keeps listing the brokers that it knew last.
@@ -98,6 +99,10 @@ func (e *env) checkBroker(ctx context.Context, c *client, ready bool) error {
 		e.say("a broker of cluster %s responds, but %s", m.Cluster, noControllerAdvice)
 	default:
 		e.say("healthy: %s of cluster %s", count(int64(len(m.Brokers)), "broker"), m.Cluster)
+	}
+
+	if ready && !reported {
+		e.warn("this broker does not report its readiness, which needs Sluice 0.11, so --ready has only checked for an active controller")
 	}
 	return nil
 }

@@ -21,6 +21,17 @@ func TestHealthcheck(t *testing.T) {
 	})
 }
 
+// TestReadyWithoutReport asks a broker that ignores the question, as Kafka and earlier releases do.
+func TestReadyWithoutReport(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.node.Broker().Unready = nil
+		if r := f.run("", "healthcheck", "--ready"); r.code != 0 || !strings.Contains(r.errOut, "does not report its readiness") {
+			t.Errorf("exit %d, %q", r.code, r.errOut)
+		}
+	})
+}
+
 // TestHealthcheckWithoutMajority asks the last of three brokers, which responds but can neither write nor read.
 func TestHealthcheckWithoutMajority(t *testing.T) {
 	isolated(t, func(t *testing.T) {
