@@ -269,6 +269,22 @@ func TestConsoleProducerSendsOnInterrupt(t *testing.T) {
 	})
 }
 
+// TestConsoleProducerAdvisesOnLongLines follows the advice for a line above the default limit.
+func TestConsoleProducerAdvisesOnLongLines(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		const advice = " --command-property max.request.size="
+		line, command := strings.Repeat("a", 1_040_000), "kafka-console-producer --topic orders --bootstrap-server "+f.addr
+
+		if r := f.runKafka(line, command); r.code != 1 || !strings.Contains(r.errOut, advice) {
+			t.Errorf("exit code %d, %s", r.code, r.errOut)
+		}
+		if r := f.runKafka(line, command+advice+"1048576"); r.code != 0 {
+			t.Errorf("with the advice: exit code %d, %s", r.code, r.errOut)
+		}
+	})
+}
+
 func TestKafkaTopicsSparesInternalTopics(t *testing.T) {
 	isolated(t, func(t *testing.T) {
 		f := start(t)

@@ -56,7 +56,12 @@ func produce(c *call) error {
 	if err := c.Admin(to, func(context.Context, *service.Client) error { return nil }); err != nil {
 		return err
 	}
-	return c.Command(to, []string{"produce", "--", c.get("topic")}, Records{Parse: format.parser})
+
+	err = c.Command(to, []string{"produce", "--", c.get("topic")}, Records{Parse: format.parser})
+	if err != nil && strings.Contains(err.Error(), "--max-message-bytes") {
+		return fmt.Errorf("%w; this command takes that flag as --command-property max.request.size=BYTES", err)
+	}
+	return err
 }
 
 // formatProperties are the values of --reader-property or --formatter-property. Reading one removes it.
