@@ -128,6 +128,24 @@ func TestBusySenderSharesOnlyALongRepair(t *testing.T) {
 	}
 }
 
+// Broker 5 is the only one in the leaders' rack. While it restarts, broker 2 sends the drain of broker 1.
+func TestBusySenderKeepsTheLeaderRacks(t *testing.T) {
+	for _, down := range []bool{false, true} {
+		c := Cluster{Brokers: brokersIn("b", "b", "c", "b", "a"), Partitions: parts(20*gib, slices.Repeat([]ids{{5, 2, 3, 1}}, 6)...)}
+		c.Brokers[0].Draining, c.Brokers[4].Fenced = true, down
+		for i := range c.Partitions {
+			c.Partitions[i].LeaderRacks = []string{"a"}
+			if down {
+				c.Partitions[i].Leader = 2
+			}
+		}
+
+		if plan := Next(c, DefaultLimits()); len(plan.Moves) != 1 || plan.Moves[0].To[0] != 5 {
+			t.Errorf("down %v:\n%s", down, tell(plan))
+		}
+	}
+}
+
 // Brokers 2 and 4 share a rack. The replica on broker 3 is the only one in its rack, so broker 1 takes one of theirs.
 func TestSheddingGivesUpNoRack(t *testing.T) {
 	c := Cluster{Brokers: brokersIn("a", "b", "c", "b"), Partitions: parts(50, ids{2, 3, 4})}

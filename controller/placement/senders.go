@@ -22,11 +22,16 @@ func (w *work) shareSending(waiting []queued) {
 		if best == sender {
 			continue
 		}
+
+		to := w.inRackOrder(q.p, ledBy(q.from, best))
+		if to[0] == q.from[0] { // LeaderRacks keep a broker in front while it is down.
+			continue
+		}
 		if !w.fitsReorders(1) {
 			return
 		}
 
-		w.put(q.p, ledBy(q.from, best), q.move)
+		w.put(q.p, to, q.move)
 		backlog[sender] -= q.p.Bytes
 		backlog[q.p.Replicas[0]] += q.p.Bytes
 	}
