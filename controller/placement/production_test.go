@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -152,5 +153,28 @@ func TestBalancerIsNoWorseThanNone(t *testing.T) {
 				t.Error("the copies leave too much of the throttles unused")
 			}
 		})
+	}
+}
+
+// A sender's backlog drops by a whole partition whenever a copy ends. That must not move the same leaders back and forth.
+func TestSendersDoNotFlap(t *testing.T) {
+	for seed := range uint64(2) {
+		for _, drains := range []bool{false, true} {
+			m := drawProduction(t, dice{rand.New(rand.NewPCG(seed, 9))}, 0, []int{3})
+			if drains {
+				m.broker(1).Draining = true
+			} else {
+				m.lose(1)
+			}
+			m.run()
+
+			changes := make(map[kafkaproto.PartitionID]int)
+			for _, move := range m.moves {
+				changes[move.Partition] += oneIf(move.Copy == 0 && move.From[0] != move.To[0])
+			}
+			if most := slices.Max(slices.Collect(maps.Values(changes))); most > 4 {
+				t.Errorf("%s, drains %v: a partition changes its leader %d times", m, drains, most)
+			}
+		}
 	}
 }

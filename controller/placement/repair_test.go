@@ -116,9 +116,9 @@ func TestDrainedLeaderSharesTheSending(t *testing.T) {
 	}
 }
 
-// Broker 2 leads all partitions of the lost broker 1, and broker 3 could send half of them to broker 4.
+// Broker 2 leads all partitions of the lost broker 1, and broker 3 could send some of the five that wait to broker 4.
 func TestBusySenderSharesOnlyALongRepair(t *testing.T) {
-	for bytes, want := range map[int64]int{20 * gib: 3, 2 * gib: 0} {
+	for bytes, want := range map[int64]int{20 * gib: 2, 2 * gib: 0} {
 		c, l := Cluster{Brokers: brokersIn("", "", "", ""), Partitions: parts(bytes, slices.Repeat([]ids{{2, 3, 1}}, 6)...)}, DefaultLimits()
 		l.Moves, l.Tolerance = 1, 100
 		lose(&c.Brokers[0])

@@ -46,7 +46,8 @@ func (w *work) nextSender(p *part) kafkaproto.NodeID {
 }
 
 // betterSender returns the replica that should send p. A broker that stays gives up a leader only if that saves more than
-// Limits.Bytes, because its clients would otherwise have noticed nothing.
+// Limits.Bytes, because its clients would otherwise have noticed nothing. Its running copies do not count for that: they may
+// be about to end, and the leader would then move back.
 func (w *work) betterSender(p *part, sender kafkaproto.NodeID, backlog backlogs) kafkaproto.NodeID {
 	stays := w.leaving(sender) == 0
 	best := sender
@@ -61,7 +62,7 @@ func (w *work) betterSender(p *part, sender kafkaproto.NodeID, backlog backlogs)
 	}
 
 	saved := backlog[sender] - backlog[best] - p.Bytes
-	if saved <= 0 || (stays && saved <= w.limits.Bytes) {
+	if saved <= 0 || (stays && saved-w.byID[sender].sends.bytes <= w.limits.Bytes) {
 		return sender
 	}
 	return best
