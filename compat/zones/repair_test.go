@@ -199,6 +199,12 @@ func TestDrainWarnsBeforeItSharesARack(t *testing.T) {
 
 		s.awaitCount("orders", 4, isOn(4))
 		s.fill("orders", 6, 2)
+
+		cleared := s.Problem("repair_lacks_space")
+		s.Await(`replicas share a rack.*orders/.* add a broker with at least 1\d\.\d MB free to rack "a"`, "cluster health")
+		s.leaveFree(1<<30, 4)
+		s.awaitCount("orders", 6, isOn(4))
+		cleared()
 	})
 }
 

@@ -150,7 +150,7 @@ func (b *Balancer) step() {
 	}
 }
 
-// Unplaced returns the partitions that the last plan could not repair or drain for lack of disk space, if this broker is the
+// Unplaced returns the partitions that the last plan could not repair, drain or spread for lack of disk space, if this broker is the
 // active controller. It does not wait for a running plan. The caller must not change the result.
 func (b *Balancer) Unplaced() []placement.Unplaced {
 	if last := b.unplaced.Load(); last != nil {

@@ -223,7 +223,7 @@ type Plan struct {
 	Held          []Held
 	Before, After []Evenness // of Replicas, Bytes, Leaders; After: when the moves are done
 	Traffic       []Traffic  // by broker id
-	// Unplaced are the partitions that keep a replica on a lost or draining broker for lack of disk space.
+	// Unplaced are the partitions that keep a replica on a lost or draining broker, or in a shared rack, for lack of disk space.
 	Unplaced []Unplaced
 	// Crowded are the brokers that repairs and drains, also those that wait, leave with less than Limits.MinFree.
 	Crowded []Crowded
@@ -235,9 +235,11 @@ type Plan struct {
 type Unplaced struct {
 	Topic     string
 	Partition int32
-	Cause     Cause // CauseLost or CauseDrain
+	Cause     Cause // CauseLost, CauseDrain or CauseRack
 	// Space is what its new replicas need, together with their part of the floor.
 	Space int64
+	// Rack is the rack that needs the space. Only CauseRack sets it.
+	Rack string
 }
 
 // Crowded is the free space that a broker will have.

@@ -232,6 +232,26 @@ func TestNamedSpaceLetsTheRepairFinish(t *testing.T) {
 	}
 }
 
+// Brokers 1 and 4 share a rack. Broker 3 has room for one of the three partitions.
+func TestNamedSpaceSpreadsTheRacks(t *testing.T) {
+	c, l := Cluster{Brokers: brokersIn("a", "b", "c", "a"), Partitions: parts(80, slices.Repeat([]ids{{1, 2, 4}}, 3)...)}, DefaultLimits()
+	l.Tolerance = 100
+	c.Partitions = append(c.Partitions, Partition{Topic: "u", Replicas: ids{3}, Leader: 3, Bytes: 700})
+	c.Brokers[0].Disk = Disk{Total: 1000, Free: 760}
+	c.Brokers[2].Disk = Disk{Total: 1000, Free: 300}
+
+	plan := Next(c, l)
+	if len(copied(plan)) != 1 || len(plan.Unplaced) != 2 || plan.Unplaced[0].Cause != CauseRack || plan.Unplaced[0].Rack != "c" {
+		t.Fatalf("%+v are unplaced:\n%s", plan.Unplaced, tell(plan))
+	}
+
+	space := plan.Unplaced[0].Space + plan.Unplaced[1].Space
+	c.Brokers = append(c.Brokers, Broker{ID: 5, Rack: "c", Disk: Disk{Total: space, Free: space}})
+	if plan := Next(c, l); len(copied(plan)) != 3 || len(plan.Unplaced) > 0 {
+		t.Errorf("%+v are unplaced:\n%s", plan.Unplaced, tell(plan))
+	}
+}
+
 // Broker 3 has room for four of broker 1's partitions above the floor, and for five above a drain's.
 func TestDrainLeavesRoom(t *testing.T) {
 	for name, test := range map[string]struct {

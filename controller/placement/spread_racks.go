@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -17,9 +18,35 @@ func (w *work) spread() {
 		if q := w.toOtherRack(p); q.to != nil {
 			q.priority = oneIf(!p.topic.coordinates)
 			w.enqueue(q)
+		} else if full := w.tooFullForRacks(p); full != nil {
+			space := int64(float64(p.Bytes)/(1-max(w.limits.MinFree, fillingBelow))) + 1
+			w.plan.Unplaced = append(w.plan.Unplaced, Unplaced{
+				Topic: p.Topic, Partition: p.ID.Partition, Cause: CauseRack, Space: space, Rack: full.Rack,
+			})
 		}
 	}
 	w.startQueue()
+}
+
+// tooFullForRacks returns a broker that would spread p over more racks, given that none has the space. It returns nil if
+// the copies under way leave that open, or if p still waits for a repair or drain.
+func (w *work) tooFullForRacks(p *part) (full *node) {
+	if w.urgency(p.Replicas) != 0 {
+		return nil
+	}
+
+	pairs := w.shared(p.Replicas)
+	for _, n := range w.nodes {
+		spreads := func(id kafkaproto.NodeID) bool { return w.shared(replaced(p.Replicas, id, n.ID)) < pairs }
+		if !n.takes || slices.Contains(p.Replicas, n.ID) || !slices.ContainsFunc(p.Replicas, spreads) {
+			continue
+		}
+		if w.fit(n, p, w.limits.MinFree) == fitsPerhaps {
+			return nil
+		}
+		full = cmp.Or(full, n)
+	}
+	return full
 }
 
 // needlessSharing returns a test of whether more replicas share a rack than the racks force.

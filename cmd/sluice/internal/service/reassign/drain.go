@@ -56,7 +56,7 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 	d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return !onDrained(m.From) })
 	unlimited := wholeDrain(v, sizes, brokers)
 	d.Warning = drainWarning(unlimited, v.MinFree())
-	d.LacksSpace = len(unlimited.Unplaced) > 0
+	d.LacksSpace = slices.ContainsFunc(unlimited.Unplaced, func(u placement.Unplaced) bool { return u.Cause != placement.CauseRack })
 
 	whole := planOf(unlimited, sizes)
 	last := make(map[cluster.Name]Move)
