@@ -294,7 +294,7 @@ kafka-tests: $(if $(SLUICE_BIN),,build) ## Apache Kafka's own integration tests 
 	$(GO) run ./compat/kafkatests -bin $(or $(SLUICE_BIN),$(BIN)) $(KAFKA_TESTS) $${PATTERN:+"$$PATTERN"}
 
 kafka-tests-short: KAFKA_TESTS = -short -jobs 3 $(SLUICE_ARTIFACTS:%=-out %/kafka-tests)
-kafka-tests-short: kafka-tests ## a fixed part of them, in about five minutes
+kafka-tests-short: kafka-tests ## the fixed part of them that CI runs, in under five minutes
 
 kafka-tests-install: ## only fetch their jars and compile their harness, under ~/.cache/sluice
 	$(GO) run ./compat/kafkatests -install
