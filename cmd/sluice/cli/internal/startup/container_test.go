@@ -17,7 +17,7 @@ const ownDir = "./var/lib/sluice"
 type container struct {
 	development bool
 	env         string
-	// mounts are mount points, optionally with ":ro" or ":tmpfs".
+	// mounts are mount points, optionally with ":ro", ":tmpfs" or ":/SOURCE".
 	mounts string
 	// files are paths, optionally with "=CONTENT".
 	files string
@@ -44,6 +44,8 @@ func (c container) load(own map[string]string) (Result, error) {
 		m := &mounts.Mount{ID: i + 2, Parent: 1, Mountpoint: point, Options: "rw,relatime", FSType: kind}
 		if kind == "ro" {
 			m.Options = "ro,relatime"
+		} else if path.IsAbs(kind) {
+			m.Root = kind
 		}
 		table = append(table, m)
 	}
@@ -108,6 +110,38 @@ func TestDataDirectoryInAnImage(t *testing.T) {
 			sameDir := path.Join("/", got.Dir) == path.Join("/", c.dir)
 			if !sameDir || (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 				t.Errorf("got %q and %v, want %q and %q", got.Dir, err, c.dir, c.refusal)
+			}
+		})
+	}
+}
+
+func TestOwnVolumeComesBeforeKafkas(t *testing.T) {
+	const own, usual, copied = "/var/lib/sluice", "/var/lib/kafka/data", os.ModeSticky | 0o777
+	id := strings.Repeat("0f", 32)
+	for name, c := range map[string]struct {
+		source     string
+		mode       os.FileMode
+		files, dir string
+	}{
+		"a named volume":          {"/volumes/data/_data", copied, "", own},
+		"a directory of the host": {"/srv/data", 0o755, "", own},
+		"beside Kafka's data":     {"/volumes/data/_data", copied, kafkaData(usual), own},
+		"beside Sluice's data":    {"/volumes/data/_data", copied, data(usual), usual},
+		"an anonymous volume":     {"/volumes/" + id + "/_data", 0o750, "", usual},
+		"containerd's volume":     {"/containers/" + id + "/volumes/" + id, 0o755, "", usual},
+		"another engine's volume": {"/unknown", copied, "", usual},
+		"an emptyDir":             {"/pods/1/volumes/kubernetes.io~empty-dir/data", 0o777, "", usual},
+		"memory":                  {"tmpfs", 0o755, "", usual},
+	} {
+		t.Run(name, func(t *testing.T) {
+			box := container{mounts: usual + " " + own + ":" + c.source, files: own + "/.keep " + c.files}
+			box.create(t)
+			if err := os.Chmod(ownDir, c.mode); err != nil {
+				t.Fatal(err)
+			}
+
+			if got, err := box.load(nil); err != nil || path.Join("/", got.Dir) != c.dir {
+				t.Errorf("got %q and %v, want %q", got.Dir, err, c.dir)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,8 +27,11 @@ var kafkaVolumes = []struct{ dir, top string }{
 	{"/kafka/data", "/kafka"},
 }
 
+// scratchRoot matches the source of a volume that an engine has created for the image's VOLUME, and that of a pod's emptyDir.
+var scratchRoot = regexp.MustCompile(`/[0-9a-f]{64}(/_data)?$|/kubernetes\.io~empty-dir/`)
+
 // findDataDir chooses the data directory if no setting names one: the only directory that has Sluice's data, or else
-// a volume at the path of a Kafka image, or else the default.
+// the user's volume at the default, or else a volume at the path of a Kafka image, or else the default.
 func (in Input) findDataDir() (string, error) {
 	read := in.readMounts
 	if read == nil {
@@ -51,7 +55,7 @@ func (in Input) findDataDir() (string, error) {
 		var found contents
 		found.search(in.Root+m.Mountpoint, searchDepth)
 		ours = append(ours, found.ours...)
-		if m.FSType != "tmpfs" && slices.Contains(strings.Split(m.Options, ","), "rw") {
+		if canKeepData(m) {
 			chosen = cmp.Or(chosen, in.Root+v.dir)
 			obstacle = errors.Join(obstacle, found.obstacle(in.DefaultDir))
 		}
@@ -63,8 +67,26 @@ func (in Input) findDataDir() (string, error) {
 			strings.Join(ours, ", "))
 	case len(ours) == 1:
 		return ours[0], nil
+	case in.hasOwnVolume(table):
+		return in.DefaultDir, nil
 	}
 	return cmp.Or(chosen, in.DefaultDir), obstacle
+}
+
+func canKeepData(m *mounts.Mount) bool {
+	return m.FSType != "tmpfs" && slices.Contains(strings.Split(m.Options, ","), "rw")
+}
+
+// hasOwnVolume reports whether the user, and not the engine, has mounted a volume at the default directory.
+func (in Input) hasOwnVolume(table mounts.Table) bool {
+	m := table.Holding(strings.TrimPrefix(in.DefaultDir, in.Root))
+	if m.Mountpoint == "/" || !canKeepData(m) || scratchRoot.MatchString(m.Root) {
+		return false
+	}
+
+	// A copy of the image's directory is sticky. Unless that copy is a named volume, an engine has created it unasked.
+	info, err := os.Stat(in.DefaultDir)
+	return err == nil && (info.Mode()&fs.ModeSticky == 0 || strings.HasSuffix(m.Root, "/_data"))
 }
 
 // contents is what a search has found in a volume.
