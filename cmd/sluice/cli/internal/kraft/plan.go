@@ -115,8 +115,10 @@ func (p *Plan) Apply() error {
 			return err
 		}
 		if img.Version() == 0 { // no earlier release has read a configuration for this directory
-			if err := vfs.WriteFileAtomic(p.fs, path.Join(p.dir, startup.MarkerFile), nil); err != nil {
-				return err
+			for _, marker := range []string{startup.MarkerFile, startup.ImageMarkerFile} {
+				if err := vfs.WriteFileAtomic(p.fs, path.Join(p.dir, marker), nil); err != nil {
+					return err
+				}
 			}
 		}
 		return draft.Commit(s, p.fs, p.dir)

@@ -31,10 +31,10 @@ func (d *directory) checkImported(repaired bool) {
 		full, empty := d.lead(s, orders, 0), d.lead(s, orders, 1)
 		got := fmt.Sprintln(c.NodeID(), full.StartOffset(), full.EndOffset(), full.Term(), empty.StartOffset(), empty.EndOffset(),
 			img.NextProducerID() >= 5000, img.ACLs().Len(), len(img.ScramCredentials("alice")), img.HasQuotas(),
-			orders.Config, img.BrokerConfig(""), d.has(startup.MarkerFile))
-		want := "7 1 12 22 40 40 true 1 1 true map[retention.ms:-1] map[log.retention.bytes:123456789 sluice.settings.unconfirmed:true] true\n"
+			orders.Config, img.BrokerConfig(""), d.has(startup.MarkerFile), d.has(startup.ImageMarkerFile))
+		want := "7 1 12 22 40 40 true 1 1 true map[retention.ms:-1] map[log.retention.bytes:123456789 sluice.settings.unconfirmed:true] true true\n"
 		if repaired { // Kafka's default must not apply to the later topic.
-			want = "7 1 12 22 40 40 true 1 1 true map[retention.bytes:123456789 retention.ms:-1] map[] false\n"
+			want = "7 1 12 22 40 40 true 1 1 true map[retention.bytes:123456789 retention.ms:-1] map[] false false\n"
 		}
 		if got != want {
 			d.t.Fatalf("got %swant %s", got, want)

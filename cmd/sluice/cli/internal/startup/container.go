@@ -20,8 +20,8 @@ const (
 	imageDefaultsFile = "/usr/share/sluice/image.properties"
 	// developmentFile exists only in the development image.
 	developmentFile = "/usr/share/sluice/development"
-	// imageMarkerFile is an empty file in each data directory that an image since 0.11 has created.
-	imageMarkerFile = "sluice.image-config"
+	// ImageMarkerFile is an empty file in each data directory that an image or an import since 0.11 has created.
+	ImageMarkerFile = "sluice.image-config"
 )
 
 // kafkaFiles are the configuration files that Kafka's images read, in order of precedence.
@@ -60,7 +60,7 @@ func translateInPlace(in Input) (Result, error) {
 	file, fileErr := in.kafkaFile()
 
 	// Kafka's file could change the node id, the retention or the access rules of data that was written without it.
-	if earlier, err := translate(in); hasData(earlier.Dir) && !exists(earlier.Dir, imageMarkerFile) {
+	if earlier, err := translate(in); hasData(earlier.Dir) && !exists(earlier.Dir, ImageMarkerFile) {
 		if file.Name != "" {
 			earlier.Warnings = append(earlier.Warnings, config.Warning{Text: fmt.Sprintf(
 				"ACTION REQUIRED: %s is not read, because %q holds data that was written without it: to apply the file, mount it at %s",
@@ -149,7 +149,7 @@ func MarkImage(dir string) error {
 	}
 	defer d.Close()
 
-	f, err := d.FS.OpenFile(filepath.Join(dir, imageMarkerFile), os.O_WRONLY|os.O_CREATE, 0o644)
+	f, err := d.FS.OpenFile(filepath.Join(dir, ImageMarkerFile), os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}

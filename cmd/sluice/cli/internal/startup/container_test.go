@@ -98,7 +98,7 @@ func TestDataDirectoryInAnImage(t *testing.T) {
 		"Kafka's data, read-only":    {container{mounts: usual + ":ro", files: kafkaData(usual)}, own, ""},
 		"data in two volumes":        {container{mounts: usual + " /kafka", files: data(usual) + data("/kafka")}, "", "set KAFKA_LOG_DIRS to the one"},
 		"new own data and more": {
-			container{mounts: usual, files: data(own) + own + "/" + imageMarkerFile + data(usual)}, "", "set KAFKA_LOG_DIRS to the one",
+			container{mounts: usual, files: data(own) + own + "/" + ImageMarkerFile + data(usual)}, "", "set KAFKA_LOG_DIRS to the one",
 		},
 		"Kafka's data":          {container{mounts: usual, files: kafkaData(usual)}, "", "mount a new volume"},
 		"Kafka's data, further": {container{mounts: "/kafka", files: kafkaData("/kafka/kafka-logs-1")}, "", "mount a new volume"},
