@@ -143,8 +143,18 @@ func (r *reading) addBitnamiUsers(listeners []endpoint) {
 
 // bitnamiUsers returns as many passwords as users. Only the development image has Bitnami's default user.
 func (r *reading) bitnamiUsers() (users, passwords []string) {
-	r.explain("client.users", "client.passwords", "client.listener.name")
-	names, secrets := r.in.Getenv("KAFKA_CLIENT_USERS"), r.in.Getenv("KAFKA_CLIENT_PASSWORDS")
+	r.explain("client.users", "client.users.file", "client.passwords", "client.passwords.file", "client.listener.name")
+	fail := r.rejectf
+	if r.hasOwnUsers() { // The configuration works without these variables, which release 0.10 ignored.
+		fail = func(format string, args ...any) { r.warnf("", "Bitnami's users are not created: "+format, args...) }
+	}
+
+	names, namesErr := r.bitnamiVariable("KAFKA_CLIENT_USERS")
+	secrets, secretsErr := r.bitnamiVariable("KAFKA_CLIENT_PASSWORDS")
+	if err := cmp.Or(namesErr, secretsErr); err != nil {
+		fail("%v", err)
+		return nil, nil
+	}
 	if names == "" && r.in.image.development && !r.hasOwnUsers() {
 		r.warnf("", "KAFKA_CLIENT_USERS is not set, so clients log in as Bitnami's default user, %q", bitnamiUser)
 		names, secrets = bitnamiUser, cmp.Or(secrets, bitnamiPassword)
@@ -153,13 +163,31 @@ func (r *reading) bitnamiUsers() (users, passwords []string) {
 	users, passwords = strings.FieldsFunc(names, isListSeparator), strings.FieldsFunc(secrets, isListSeparator)
 	switch {
 	case len(users) > 0 && len(users) != len(passwords):
-		r.rejectf("KAFKA_CLIENT_USERS has %d entries and KAFKA_CLIENT_PASSWORDS has %d: give each user one password", len(users), len(passwords))
+		fail("KAFKA_CLIENT_USERS has %d entries and KAFKA_CLIENT_PASSWORDS has %d: give each user one password", len(users), len(passwords))
 	case len(users) > 0 && strings.ContainsAny(names+secrets, `"\`):
-		r.rejectf("KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS cannot contain quotes or backslashes: remove them, or use a JAAS file")
+		fail("KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS cannot contain quotes or backslashes: remove them, or use a JAAS file")
 	default:
 		return users, passwords
 	}
 	return nil, nil
+}
+
+// bitnamiVariable returns a variable, or the content of the file in NAME_FILE, which takes precedence.
+func (r *reading) bitnamiVariable(name string) (string, error) {
+	file := r.in.Getenv(name + "_FILE")
+	if file == "" {
+		return r.in.Getenv(name), nil
+	}
+
+	content, err := os.ReadFile(r.in.Root + file)
+	if err != nil {
+		return "", fmt.Errorf("%s_FILE: %w", name, err)
+	}
+	value := strings.TrimSpace(string(content))
+	if value == "" {
+		return "", fmt.Errorf("%s_FILE: %s is empty", name, file)
+	}
+	return value, nil
 }
 
 func (r *reading) hasOwnUsers() bool {

@@ -189,6 +189,18 @@ func TestSettingsInAnImage(t *testing.T) {
 		"a quote in a password":      {container: container{env: users + `KAFKA_CLIENT_PASSWORDS=x,"`}, says: "cannot contain quotes"},
 		"no default user":            {container: container{env: sasl}, want: settings{plainA: "", "sluice.bootstrap.scram": ""}},
 		"the default in development": {container: container{env: sasl, development: true}, want: settings{plainA: "user_user"}, says: "default user"},
+		"a password in a file": {
+			container: container{env: sasl + "KAFKA_CLIENT_PASSWORDS_FILE=/secret", development: true, files: "/secret=z"},
+			want:      settings{plainA: `user_user="z";`},
+		},
+		"a missing password file": {container: container{env: sasl + "KAFKA_CLIENT_PASSWORDS_FILE=/secret", development: true}, says: "no such file"},
+		"an empty password file": {
+			container: container{env: sasl + "KAFKA_CLIENT_PASSWORDS_FILE=/secret", development: true, files: "/secret"}, says: "is empty",
+		},
+		"a missing password beside own users": {
+			container: container{env: sasl + "KAFKA_CLIENT_USERS=a", files: "/opt/bitnami/kafka/config/kafka_jaas.conf"},
+			want:      settings{"sluice.bootstrap.scram": ""}, says: "are not created",
+		},
 		"Bitnami's JAAS file": {
 			container: container{env: sasl, development: true, files: "/opt/bitnami/kafka/config/kafka_jaas.conf"},
 			want:      settings{jaasFileKey: "kafka_jaas.conf", plainA: "", "sluice.bootstrap.scram": ""},
