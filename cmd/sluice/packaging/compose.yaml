@@ -2,11 +2,11 @@
 #
 #   docker compose -f cmd/sluice/packaging/compose.yaml up --wait
 #
-# That builds the image. To use one that you have loaded, set SLUICE_IMAGE=sluice:VERSION.
-# With docker-compose 1.28 or 1.29, write "up -d".
+# That needs Compose 2.6 or later, and builds the image. To use one that you have loaded, set SLUICE_IMAGE=sluice:VERSION.
 #
 # Clients on the host connect to localhost:19092, and other containers to broker1:9092.
 # The console is at http://localhost:18080/.
+name: sluice
 
 x-broker: &broker
   build:
@@ -35,7 +35,7 @@ x-environment: &environment
 services:
   broker1:
     <<: *broker
-    image: ${SLUICE_IMAGE:-sluice-broker1}
+    image: ${SLUICE_IMAGE:-sluice-compose-broker1}
     environment:
       <<: *environment
       KAFKA_NODE_ID: "1"
@@ -44,7 +44,7 @@ services:
     volumes: ["data1:/var/lib/sluice"]
   broker2:
     <<: *broker
-    image: ${SLUICE_IMAGE:-sluice-broker2}
+    image: ${SLUICE_IMAGE:-sluice-compose-broker2}
     environment:
       <<: *environment
       KAFKA_NODE_ID: "2"
@@ -53,7 +53,7 @@ services:
     volumes: ["data2:/var/lib/sluice"]
   broker3:
     <<: *broker
-    image: ${SLUICE_IMAGE:-sluice-broker3}
+    image: ${SLUICE_IMAGE:-sluice-compose-broker3}
     environment:
       <<: *environment
       KAFKA_NODE_ID: "3"
@@ -68,5 +68,5 @@ volumes:
 
 secrets:
   peer:
-    # FOR DEVELOPMENT ONLY: this secret is public, and whoever has it and reaches port 9093 can act as a broker.
-    file: ${SLUICE_PEER_SECRET_FILE:-./development.secret}
+    # Unless you set this variable, it has the public value in .env, which is FOR DEVELOPMENT ONLY.
+    environment: SLUICE_PEER_SECRET

@@ -119,15 +119,20 @@ func TestDockerfile(t *testing.T) {
 func TestCompose(t *testing.T) {
 	t.Parallel()
 	var compose struct {
+		Name     string
 		Services map[string]struct {
 			Environment map[string]string
 			Secrets     []string
 			Ports       []string
 			Healthcheck struct{ Test []string }
 		}
-		Secrets map[string]struct{ File string }
+		Secrets map[string]struct{ Environment string }
 	}
 	check(t, yaml.Unmarshal([]byte(read(t, checkout.asset("compose.yaml"))), &compose))
+	if compose.Name != "sluice" || compose.Secrets["peer"].Environment != "SLUICE_PEER_SECRET" {
+		t.Errorf("an existing project would lose its volumes or its secret: %s, %v", compose.Name, compose.Secrets)
+	}
+
 	n := newNetwork(t)
 	var brokers []*host
 	var stops []func()
@@ -136,8 +141,9 @@ func TestCompose(t *testing.T) {
 		for key, value := range service.Environment {
 			h.env = append(h.env, key+"="+value)
 		}
-		secret := tool(t, "env", "-i", "sh", "-c", "echo "+compose.Secrets[service.Secrets[0]].File) // Compose expands as a fresh shell does.
-		write(t, h.root+"/run/secrets/"+service.Secrets[0], read(t, checkout.asset(secret)))
+		variable := compose.Secrets[service.Secrets[0]].Environment // In a fresh shell, Compose takes it from .env.
+		secret := tool(t, "env", "-i", "sh", "-c", `. "$0"; echo $`+variable, checkout.asset(".env"))
+		write(t, h.root+"/run/secrets/"+service.Secrets[0], secret)
 		published := strings.Split(service.Ports[0], ":")
 		contains(t, service.Environment["KAFKA_ADVERTISED_LISTENERS"], "HOST://localhost:"+published[1])
 		contains(t, service.Environment["KAFKA_LISTENERS"], "HOST://:"+published[2])
