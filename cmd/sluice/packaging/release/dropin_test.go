@@ -197,6 +197,7 @@ func TestProgramsOfTheImages(t *testing.T) {
 		{"sluice", "kafka-storage format -t a -c " + configFile + " --feature a=1", "unknown flag: --feature", 1},
 		{"sluice-dev", "version", "sluice ", 0},
 		{"sluice-dev", "false", "", 1},
+		{"sluice-dev", "id appuser", "gid=0(root) groups=0(root),1000(appuser)", 0},
 		{"sluice-dev", "sh -c sluice${IFS}ls", `unknown command "ls"`, 2},
 		{"sluice-dev", "/etc/passwd", "make it executable", 126},
 		{"sluice-dev", "/missing", "lists the programs", 127},

@@ -31,10 +31,13 @@ https://hg.mozilla.org/projects/nss. It is subject to the Mozilla Public License
 )
 
 // accounts are the users and groups of the images. Compose files for Kafka's images name the first two in "user:".
+//
+// An engine gives group 0 to a user without an account, as 1000 and 65534 were up to release 0.10. They keep that group,
+// through which they may have access to mounted files.
 var accounts = []struct {
-	name string
-	id   int
-}{{"root", 0}, {"appuser", 1000}, {"sluice", imageUser}, {"nobody", 65534}}
+	name             string
+	id, primaryGroup int
+}{{"root", 0, 0}, {"appuser", 1000, 0}, {"sluice", imageUser, imageUser}, {"nobody", 65534, 0}}
 
 // volumeDirs are the places at which containers of Kafka's images have volumes. A new volume takes the owner and the mode of
 // the image's directory, and these let any user write.
@@ -84,8 +87,8 @@ func commandLinks(name, program string) (links tree) {
 func accountFiles() tree {
 	var users, groups []byte
 	for _, a := range accounts {
-		users = fmt.Appendf(users, "%s:x:%[2]d:%[2]d::/tmp:/sbin/nologin\n", a.name, a.id)
-		groups = fmt.Appendf(groups, "%s:x:%d:\n", a.name, a.id)
+		users = fmt.Appendf(users, "%s:x:%d:%d::/tmp:/sbin/nologin\n", a.name, a.id, a.primaryGroup)
+		groups = fmt.Appendf(groups, "%s:x:%d:%[1]s\n", a.name, a.id)
 	}
 	return tree{{name: "etc/passwd", data: users}, {name: "etc/group", data: groups}}
 }
