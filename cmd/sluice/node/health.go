@@ -38,7 +38,8 @@ func (n *Node) startAdmin() error {
 	n.logins.signOn = access.SingleSignOn
 	n.admin = admin.New(o)
 	err = n.admin.Start()
-	if _, _, set := n.o.Static.Lookup("sluice.http.listeners"); err == nil || set || len(n.admin.Addrs()) > 0 {
+	_, layer, set := n.o.Static.Lookup("sluice.http.listeners")
+	if asked := set && layer != imageLayer; err == nil || asked || len(n.admin.Addrs()) > 0 {
 		return err
 	}
 	n.o.Logger.Warn("metrics and health endpoints are disabled: " + err.Error())
@@ -46,6 +47,9 @@ func (n *Node) startAdmin() error {
 	n.admin = admin.New(o)
 	return n.admin.Start()
 }
+
+// imageLayer is the name under which the command line passes the defaults of Sluice's images.
+const imageLayer = "image"
 
 // HTTPAddrs are the bound addresses of the HTTP listener; none when there is none.
 func (n *Node) HTTPAddrs() []net.Addr { return n.admin.Addrs() }

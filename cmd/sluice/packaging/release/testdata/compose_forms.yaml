@@ -299,6 +299,9 @@ forms:
         exec kafka-server-start.sh /opt/kafka/config/server.properties
     check: *has-topic
 
+  - name: another program has port 8080, as on the host's network
+    command: [sh, -c, "nc -dkl 8080 & until nc -z 127.0.0.1 8080; do sleep 0.1; done; exec /etc/kafka/docker/run"]
+
   - name: a read-only root, and a data directory without a volume
     read_only: true
     environment: {<<: *kraft, KAFKA_LOG_DIRS: /var/lib/kafka/data}
