@@ -59,6 +59,8 @@ final class BrokerProcess {
 
     /** Sends signals through the handle, because Process.destroy would also close the log. */
     void stop(boolean gracefully) throws InterruptedException {
+        // A process that is still starting may have no handler for signals yet, or be about to reject its settings.
+        boolean hasStarted = mustRun;
         checkRunning();
         mustRun = false;
         if (!process.isAlive()) {
@@ -71,7 +73,7 @@ final class BrokerProcess {
             process.toHandle().destroy();
             if (!process.waitFor(STOP_SECONDS, TimeUnit.SECONDS)) {
                 crashed("did not stop in " + STOP_SECONDS + " s");
-            } else if (process.exitValue() != 0) {
+            } else if (hasStarted && process.exitValue() != 0) {
                 crashed("exited with status " + process.exitValue() + " after SIGTERM");
             }
         }
