@@ -36,8 +36,8 @@
 //	N10 A connection has at most Options.MaxPipelined pending requests, and those that count by their bytes
 //	    (Request.CountBytes). These share one budget until their responses are written or dropped. A connection
 //	    that gets none of it still has MaxPipelined.
-//	N11 On Linux, the sockets' receive buffers together grow by about 1/8 of the memory limit, unless Options.RecvBuffer
-//	    sets their size.
+//	N11 On Linux 6.6.7 and later, the sockets' receive buffers together grow by about 1/8 of the memory limit, unless
+//	    Options.RecvBuffer sets their size.
 //
 // Goroutines: Server owns one accept loop per listener. Each connection has a reader, started by
 // the accept loop, and a writer, started by the first answer that does not come from the reader;

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -21,12 +23,25 @@ func largestReceiveBuffer() int64 {
 	return largest
 }
 
+// resizesSafely reports whether a kernel release is 6.6.7 or later. From 5.15 until then, TCP_WINDOW_CLAMP on a full socket
+// closes its window permanently (fixed by Linux commit 58d3aade20cd). Before 6.2, TCP_INFO does not show the offered window.
+func resizesSafely(release string) bool {
+	var major, minor, patch int
+	_, _ = fmt.Sscanf(release, "%d.%d.%d", &major, &minor, &patch) // A missing number counts as 0.
+	return slices.Compare([]int{major, minor, patch}, []int{6, 6, 7}) >= 0
+}
+
+var kernelResizesSafely = sync.OnceValue(func() bool {
+	var u unix.Utsname
+	return unix.Uname(&u) == nil && resizesSafely(unix.ByteSliceToString(u.Release[:]))
+})
+
 // linuxSocket ignores errors: a socket that has been closed meanwhile holds no memory.
 type linuxSocket struct{ raw syscall.RawConn }
 
 func newTunedSocket(t *net.TCPConn) tunedSocket {
 	raw, err := t.SyscallConn()
-	if err != nil {
+	if err != nil || !kernelResizesSafely() {
 		return nil
 	}
 	return linuxSocket{raw}
@@ -71,7 +86,7 @@ func (s linuxSocket) clampWindow(bytes int64) {
 	_ = s.raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, int(bytes)) })
 }
 
-// resize does nothing before Linux 5.14, which cannot unlock a buffer.
+// resize does nothing in a sandbox that cannot unlock a buffer.
 func (s linuxSocket) resize(size int64) bool {
 	locks, err := s.get(unix.SO_BUF_LOCK)
 	if err != nil {
@@ -81,7 +96,7 @@ func (s linuxSocket) resize(size int64) bool {
 
 	if s.size() > size {
 		// A smaller buffer would drop packets that the window has invited, and their sender would back off for seconds.
-		// So the window must first close or narrow. Up to half of a buffer is overhead. Linux 6.2 added Rcv_wnd.
+		// So the window must first close or narrow. Up to half of a buffer is overhead.
 		if window := int64(s.info().Rcv_wnd); window > 0 && window+s.unread() > size/2 {
 			s.clampWindow(size * 2 / 5)
 			return false

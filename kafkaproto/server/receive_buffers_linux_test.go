@@ -14,11 +14,33 @@ func connectedSocket(t *testing.T, s *Server) (*client, linuxSocket) {
 	c.send([]byte("hello"))
 	c.want("hello")
 
-	socket := newTunedSocket(s.OpenConns()[0].raw.(*net.TCPConn)).(linuxSocket)
+	socket, tuned := newTunedSocket(s.OpenConns()[0].raw.(*net.TCPConn)).(linuxSocket)
+	if !tuned {
+		t.Skip("resizing needs Linux 6.6.7")
+	}
 	if _, err := socket.get(unix.SO_BUF_LOCK); err != nil {
-		t.Skip("SO_BUF_LOCK needs Linux 5.14")
+		t.Skip("the sandbox has no SO_BUF_LOCK")
 	}
 	return c, socket
+}
+
+func TestOlderKernelsKeepTheirTuning(t *testing.T) {
+	for release, want := range map[string]bool{
+		"":                            false,
+		"4.4.0":                       false,
+		"5.14.0-427.13.1.el9_4":       false,
+		"5.15.0-105-generic":          false,
+		"6.5.0-1025-azure":            false,
+		"6.6.6":                       false,
+		"6.6.7":                       true,
+		"6.6.87.2-microsoft-standard": true,
+		"6.12-amd64":                  true,
+		"7.0.0":                       true,
+	} {
+		if got := resizesSafely(release); got != want {
+			t.Errorf("release %q: got %t, want %t", release, got, want)
+		}
+	}
 }
 
 func TestKernelResizesBuffers(t *testing.T) {
