@@ -48,7 +48,7 @@ type Reading struct {
 	// Such a disk may have capacity left.
 	Narrow bool
 
-	// Running is how long the current round has run, and Expected what its bytes need at the recent rate, or 0.
+	// Running is how long the current round has run, and Expected what its bytes need at the recent rate, or else at leastRate.
 	Running, Expected time.Duration
 	// SegmentAgo is the time since a round has synced a segment, if HasSegment is set. The write-ahead log may be on another disk.
 	SegmentAgo time.Duration
@@ -244,9 +244,11 @@ func (m *meter) read(now time.Duration) Reading {
 
 	r.Running = now - m.beganAt
 	r.Saturated = m.saturated.holds(m.beganAt) // A round may outlast the verdict.
+	secondsPerByte := 1 / leastRate            // Without admission, the first large round can have any size.
 	if m.bytes > 0 {
-		seconds := float64(m.appended-m.appendedBefore) / m.bytes * m.seconds
-		r.Expected = time.Duration(min(seconds, time.Hour.Seconds()) * float64(time.Second))
+		secondsPerByte = m.seconds / m.bytes
 	}
+	seconds := float64(m.appended-m.appendedBefore) * secondsPerByte
+	r.Expected = time.Duration(min(seconds, time.Hour.Seconds()) * float64(time.Second))
 	return r
 }

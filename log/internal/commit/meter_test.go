@@ -229,6 +229,16 @@ func TestRunningRoundNeedsTheTimeOfItsBytes(t *testing.T) {
 	}
 }
 
+func TestFirstLargeRoundMayTakeAsLongAsOnTheSlowestVolume(t *testing.T) {
+	m := newMetered()
+	m.run(20, 1000, time.Millisecond)
+	m.start(80e6)
+
+	if got := m.read(m.now + time.Second).Expected; got.Round(time.Millisecond) != 10*time.Second {
+		t.Errorf("80 MB are expected to take %v", got)
+	}
+}
+
 func TestWriteAheadLogProvesNothingOfTheDataDisk(t *testing.T) {
 	if got := newMetered().run(10, 1000, time.Millisecond); got.HasSegment || got.ViaWAL != 10 || got.ViaSegments+got.ViaBoth > 0 {
 		t.Errorf("got %+v", got)
