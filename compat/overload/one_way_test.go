@@ -108,6 +108,30 @@ func TestStopWarnsOfUnreplicatedRecords(t *testing.T) {
 	})
 }
 
+// TestLastBrokerDoesNotWaitForReplicas stops a whole cluster beside a producer with acks=0.
+func TestLastBrokerDoesNotWaitForReplicas(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 3, 1)
+		leader := slices.Index(r.Brokers, r.Leader("bulk")) + 1
+		producer := r.withoutAcks("bulk")
+		send := func() { r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, 16<<10)}).FirstErr()) }
+		send()
+		r.awaitStored("bulk", 1)
+
+		r.Brokers[leader%3].Kill()
+		r.Brokers[(leader+1)%3].Kill()
+		send()
+		time.Sleep(10 * time.Second)
+
+		began := time.Now()
+		r.Stop(leader)
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("the stop took %v", took)
+		}
+		r.Logs(leader, "failed to store the backlog of producers with acks=0")
+	})
+}
+
 // TestFloodWithoutAcksIsStored exceeds what a leader accepts between two commits.
 func TestFloodWithoutAcksIsStored(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

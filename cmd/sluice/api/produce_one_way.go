@@ -76,13 +76,28 @@ func (u *unreplicated) totals() (added, freed int64) {
 	return u.added, u.freed
 }
 
+// anyLed reports whether this broker still leads a partition with such records. Otherwise it cannot replicate them.
+func (u *unreplicated) anyLed() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+
+	for p := range u.of {
+		if p.Leadership().Leading {
+			return true
+		}
+	}
+	return false
+}
+
 // AwaitReplication waits until as many bytes of records with acks=0 have been committed as were uncommitted at the call. It returns
-// the bytes that remain when ctx ends.
+// the bytes that remain when ctx ends, or when the broker has lost the leadership of their partitions.
 func (b *Broker) AwaitReplication(ctx context.Context) (left int64) {
 	target, freed := b.unreplicated.totals()
-	for freed < target && task.Sleep(ctx, b.Clock, lastRetryPause) == nil {
+	for freed < target && b.unreplicated.anyLed() && task.Sleep(ctx, b.Clock, lastRetryPause) == nil {
 		_, freed = b.unreplicated.totals()
 	}
+
+	_, freed = b.unreplicated.totals()
 	return max(target-freed, 0)
 }
 
