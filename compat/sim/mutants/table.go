@@ -60,7 +60,7 @@ const guessInShareHint = `if f := b.partitionFacts(b.storedAs(t.TopicID, p.Parti
 // mutants are the bugs that a cluster's log must not have.
 var mutants = []mutant{
 	{"a bulk load is admitted at any rate", "replica/engine/writer.go",
-		"	if r.Weight == 0 || !p.needsTurns() {", "	if r.Weight >= 0 {", direct("compat/overload", "TestBulkLoadDoesNotStallOthers")},
+		"	if r.Weight == 0 || e.admitter.disabled.Load() || !p.needsTurns() {", "	if r.Weight >= 0 {", direct("compat/overload", "TestBulkLoadDoesNotStallOthers")},
 	{"acknowledged before the sync", "replica/group/flush.go",
 		"	for len(g.waiting) > 0 && g.waiting[0].ticket <= g.durable {", "	for len(g.waiting) > 0 {", worlds(0)},
 	{"a leader counts its own write before its sync", "replica/group/flush.go",
