@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"log/slog"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -21,6 +22,8 @@ type Machine struct {
 	BootID string
 	// WrapBucket wraps the store of sluice.remote.url, whose value it receives.
 	WrapBucket func(url string, store bucket.Store) bucket.Store
+	// ControlGroups replaces the root directory, from whose proc and sys the broker reads its CPU limit.
+	ControlGroups fs.FS
 }
 
 func (m Machine) clock() clock.Clock { return cmp.Or(m.Clock, clock.System) }

@@ -32,9 +32,12 @@ func (w *writeWatch) counters() activity.WriteSample {
 	}
 }
 
-// cpu is zero on a simulated machine, whose time is not that of the kernel's counters.
+// cpu ignores the kernel's counters on a simulated machine, which has a time of its own.
 func (w *writeWatch) cpu() activity.CPUQuota {
-	if w.n.o.Machine.Clock != nil {
+	switch m := w.n.o.Machine; {
+	case m.ControlGroups != nil:
+		return cpuQuota(m.ControlGroups)
+	case m.Clock != nil:
 		return activity.CPUQuota{}
 	}
 	return cpuQuota(os.DirFS("/"))

@@ -26,6 +26,7 @@ type machine struct {
 	uploadsFail atomic.Bool
 	wal         *machine                     // has the second disk, at Broker.WALDir
 	clockOffset atomic.Pointer[atomic.Int64] // in seconds; nil until SetClock
+	group       controlGroup
 
 	mu                sync.Mutex
 	boots             uint64

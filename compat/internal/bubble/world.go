@@ -73,6 +73,7 @@ func (w *world) Start(c *process.Cmd) process.Running {
 	}
 	if c.DataDir != "" {
 		p.machine = w.machine(c.DataDir)
+		surroundings.ControlGroups = &p.machine.group
 		kill, syncsLeft := func() { p.exit(-1) }, new(atomic.Int64)
 		p.disk, surroundings.BootID = p.machine.mount(kill, syncsLeft)
 		p.walDisk, _ = p.machine.wal.mount(kill, syncsLeft)
