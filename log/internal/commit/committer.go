@@ -247,6 +247,10 @@ func (c *Committer) round(finish func(synced []*Member)) {
 		c.o.Busy(true)
 		err = c.commit(members, finish)
 		c.o.Busy(false)
+
+		c.metering.Lock()
+		c.meter.finish()
+		c.metering.Unlock()
 	}
 	clear(members)
 	c.spare = members

@@ -116,9 +116,8 @@ func (m *meter) begin(now time.Duration, appended int64) {
 	m.appended = appended
 }
 
-// end takes the round that began last.
+// end takes the round that began last, once it has synced. It counts as running until finish.
 func (m *meter) end(r round) {
-	m.running = false
 	bytes := m.appended - m.appendedBefore
 
 	m.count(r, bytes)
@@ -127,6 +126,9 @@ func (m *meter) end(r round) {
 		m.measure(r, bytes)
 	}
 }
+
+// finish notes that the round has told its logs, which needs their locks.
+func (m *meter) finish() { m.running = false }
 
 func (m *meter) count(r round, bytes int64) {
 	total := &m.reading
@@ -175,7 +177,7 @@ func (m *meter) measure(r round, bytes int64) {
 	}
 	if bytes > rateRoundBytes {
 		m.bytes = m.bytes*0.75 + float64(bytes)
-		m.seconds = m.seconds*0.75 + r.took.Seconds()
+		m.seconds = m.seconds*0.75 + (r.end - m.beganAt).Seconds() // Like Running, with the waits for the logs' locks.
 	}
 }
 

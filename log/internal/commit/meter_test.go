@@ -25,6 +25,7 @@ func (m *metered) run(n int, bytes int64, took time.Duration) Reading {
 		m.now += took
 		large := bytes > rateRoundBytes
 		m.end(round{end: m.now, took: took, awaited: bytes, appended: m.total, synced: true, logs: true, wal: !large, segments: large})
+		m.finish()
 	}
 	return m.read(m.now)
 }
@@ -236,6 +237,24 @@ func TestFirstLargeRoundMayTakeAsLongAsOnTheSlowestVolume(t *testing.T) {
 
 	if got := m.read(m.now + time.Second).Expected; got.Round(time.Millisecond) != 10*time.Second {
 		t.Errorf("80 MB are expected to take %v", got)
+	}
+}
+
+// The watch for stalls times a whole round. A writer that the kernel throttles holds its log's lock, which the round needs
+// before and after its sync.
+func TestExpectedTimeCoversTheWaitsForLocks(t *testing.T) {
+	m := newMetered()
+	m.start(320 << 20)
+	m.now += 10 * time.Second
+	m.end(round{end: m.now, took: 4 * time.Second, appended: m.total, synced: true, logs: true, segments: true})
+
+	if got := m.read(m.now + time.Second); got.Expected != 10*time.Second || got.Running != 11*time.Second {
+		t.Errorf("after the sync: %+v", got)
+	}
+
+	m.finish()
+	if got := m.read(m.now + time.Second); got.Expected != 0 || got.Running != 0 {
+		t.Errorf("after the round: %+v", got)
 	}
 }
 
