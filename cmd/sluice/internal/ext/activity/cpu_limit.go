@@ -17,11 +17,12 @@ type CPULimit struct {
 }
 
 // cpuLimitBetween returns nil unless a third of the periods were throttled, over most of LatencyWindow. It counts the
-// periods by the clock, because the kernel omits those in which the process was idle.
+// periods by the clock, because the kernel omits those in which the process was idle. Counts under different limits
+// are not comparable, and a sample without a limit has none.
 func cpuLimitBetween(before, now WriteSample) *CPULimit {
 	elapsed := now.At - before.At
 	throttled := time.Duration(now.CPU.Throttled-before.CPU.Throttled) * now.CPU.Period
-	if elapsed < LatencyWindow*3/4 || 3*throttled < elapsed {
+	if before.CPU.Cores != now.CPU.Cores || elapsed < LatencyWindow*3/4 || 3*throttled < elapsed {
 		return nil
 	}
 	return &CPULimit{Cores: now.CPU.Cores, Percent: int(min(100*throttled/elapsed, 100))}

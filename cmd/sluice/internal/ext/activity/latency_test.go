@@ -108,3 +108,14 @@ func TestCPULimitIsNamedInsteadOfTheDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestChangedCPULimitIsNotBlamedForEarlierPeriods(t *testing.T) {
+	const period = 100 * time.Millisecond
+	now := WriteSample{At: LatencyWindow, CPU: CPUQuota{Cores: 2, Period: period, Throttled: 1200}}
+
+	for name, before := range map[string]CPUQuota{"raised": {Cores: 0.1, Period: period, Throttled: 1000}, "lifted and set again": {}} {
+		if got := cpuLimitBetween(WriteSample{CPU: before}, now); got != nil {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
