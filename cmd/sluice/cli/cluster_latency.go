@@ -26,7 +26,7 @@ func (e *env) clusterLatencyCommand() *cobra.Command {
 MEAN is the sum of five parts. SYNC is the wait for the broker's own disk, and REPLICAS the further wait for
 followers. QUOTA is the delay that a quota imposes on the client. OTHER is the rest, such as validation, a lack of
 CPU, or an election. ADMISSION is the wait of heavy writers while the disk or the followers have enough to do.
-SLOWED then names the cause (disk, replication or catch_up), and the heaviest client and topic. Both columns
+SLOWED then names the cause (disk, cpu_limit, replication or catch_up), and the heaviest client and topic. Both columns
 appear only if writers have waited.
 DISK is the mean duration of one sync, including those that the broker makes as a follower.
 NETWORK is the round trip to each other node, as node:time. A replicated write takes at least one.
