@@ -125,6 +125,7 @@ func TestLeadershipLeavesAHungVolume(t *testing.T) {
 	})
 }
 
+// TestVolumesThatAllHangCauseNoElection is a shared storage network, whose volumes do not all recover at the same instant.
 func TestVolumesThatAllHangCauseNoElection(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := start(t, 3, 6)
@@ -132,16 +133,17 @@ func TestVolumesThatAllHangCauseNoElection(t *testing.T) {
 		time.Sleep(2 * time.Second)
 
 		before := r.epochs()
-		for _, b := range r.Brokers {
-			bubble.SlowSyncs(b, "bulk", 15*time.Second)
+		for i, b := range r.Brokers {
+			bubble.SlowSyncs(b, "bulk", 8*time.Second+time.Duration(i)*200*time.Millisecond)
 		}
-		time.Sleep(14 * time.Second)
-		if n := r.epochs().ChangedSince(before); n > 0 {
-			t.Errorf("%d partitions have had an election", n)
-		}
-
+		time.Sleep(7 * time.Second)
 		for _, b := range r.Brokers {
 			bubble.LimitDisk(b, "bulk", diskRate)
+		}
+
+		time.Sleep(5 * time.Second)
+		if n := r.epochs().ChangedSince(before); n > 0 {
+			t.Errorf("%d partitions have had an election", n)
 		}
 		stop()
 	})

@@ -46,8 +46,13 @@ func (r *replicated) leaveSlowDisk() {
 		return
 	}
 
+	committed := r.g.Commit()
+	if !e.DiskSlow() { // Volumes that hung together do not recover at the same instant, and a stall is reported for up to a second longer.
+		committed = min(committed, r.commits[len(r.commits)-1].index)
+	}
+
 	eligible := func(m Replica) bool { return r.mayReturnTo(m) && !e.isStopping(m.Node) }
-	trails := r.g.Commit() > r.progressOf(r.self).Match
+	trails := committed > r.progressOf(r.self).Match
 	if !trails || r.ticks < r.wayAt || r.firstReady(r.target, eligible) == 0 {
 		return
 	}
