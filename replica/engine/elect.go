@@ -39,7 +39,7 @@ type handover struct {
 
 // Elect hands partitions that this broker leads to others, and waits until those lead. The errors are in
 // the order of the elections: NOT_LEADER, unless the target leads; PREFERRED_LEADER_NOT_AVAILABLE when the replica lacks records,
-// has a full or slow disk or did not take over; REQUEST_TIMED_OUT when ctx ended first. No record is lost, whatever comes of it.
+// has a full disk or did not take over; REQUEST_TIMED_OUT when ctx ended first. No record is lost, whatever comes of it.
 func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 	type fate struct {
 		at  int
@@ -116,7 +116,7 @@ func (r *replicated) handTo(n kafkaproto.NodeID, fn func(error)) {
 		h := handover{until: r.ticks + quietAfter, fn: fn}
 		catchingUp := false
 		g.Progress(func(id uint64, p group.Progress) {
-			if r.nodes[id] != n || id == r.self || p.Learner || r.followers.get(id).unfit || !r.hasRoom(n) || r.e.rejoining.isSlow(n) {
+			if r.nodes[id] != n || id == r.self || p.Learner || r.followers.get(id).unfit || !r.hasRoom(n) {
 				return
 			}
 			if r.isNear(id, &p) {

@@ -56,6 +56,22 @@ func TestElect(t *testing.T) {
 	})
 }
 
+// A request overrides the wait after a slow disk, which has no time limit.
+func TestElectBrokerThatWasSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFabric(t, 3)
+		defer f.close()
+		f.open(Spec{Replicas: on(1, 2, 3)})
+		mustCommit(t, f.leader(2, 3), "a")
+
+		e := f.brokers[0].engine
+		e.BrokerSlow(2)
+		if err := e.Elect(t.Context(), []Election{{Partition: partitionID(1), To: 2}})[0]; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A broker with a full disk would transfer the leadership away again.
 func TestElectRejectsFullDisk(t *testing.T) {
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {

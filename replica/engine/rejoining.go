@@ -81,14 +81,6 @@ func (j *rejoining) beginLocked(n kafkaproto.NodeID) *rejoin {
 	return x
 }
 
-func (j *rejoining) isSlow(n kafkaproto.NodeID) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-
-	i := j.indexLocked(n)
-	return i >= 0 && j.all[i].slow
-}
-
 // hasReturned reports whether a broker is rejoining only because it has come back.
 func (j *rejoining) hasReturned() bool {
 	j.mu.Lock()

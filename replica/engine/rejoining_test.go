@@ -67,7 +67,7 @@ func TestSlowBrokerRejoinsOnlyIfItIsRarelyLate(t *testing.T) {
 		j.begin(2) // It was down for a moment.
 
 		ticks := 0
-		for ; j.isSlow(2) && ticks < 2*maxRejoinTicks; ticks++ {
+		for ; j.holds(2, nil) && ticks < 2*maxRejoinTicks; ticks++ {
 			if j.hasReturned() {
 				t.Fatal("leaders would pause longer for a slow broker")
 			}
@@ -77,8 +77,8 @@ func TestSlowBrokerRejoinsOnlyIfItIsRarelyLate(t *testing.T) {
 			j.tick()
 		}
 
-		if j.isSlow(2) == rejoins || ticks < slowRejoinTicks {
-			t.Errorf("late at one tick in %d: slow is %t after %d ticks", lateEvery, j.isSlow(2), ticks)
+		if j.holds(2, nil) == rejoins || ticks < slowRejoinTicks {
+			t.Errorf("late at one tick in %d: held is %t after %d ticks", lateEvery, j.holds(2, nil), ticks)
 		}
 	}
 }
