@@ -40,7 +40,7 @@ func TestSwitch(t *testing.T) {
 			bubble.LimitDisk(b, "bulk", rate)
 		}
 
-		load := lasting(2*time.Second, 1, 0, 256<<10)
+		load := lasting(2*time.Second, 1, 1, 256<<10)
 		await := r.begin(load)
 		time.Sleep(5 * time.Second)
 		usual := r.metric(1, diskWindow)
@@ -63,6 +63,7 @@ func TestSwitch(t *testing.T) {
 		await()
 
 		r.Sluice("config set broker 1 --unset sluice.admission.delay.ms")
+		time.Sleep(time.Second / 4) // Another broker may have answered.
 		const slowed = `sluice_writes_slowed_seconds_total{cause="disk"}`
 		waited := r.metric(1, slowed)
 		r.Must(lasting(time.Second, 1, 1, 256<<10).Run(t.Context(), r.Seeds(), "bulk"))
