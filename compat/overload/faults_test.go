@@ -19,6 +19,9 @@ type fault struct {
 	// begin returns the function that ends the fault.
 	begin      func(*faultRig) (end func())
 	needsSpare bool
+	// needsNoWAL is for a victim that truncates on a limited volume. It would wait for a checkpoint under its group's
+	// mutex, which stops the clock. TestHungWriteEndsQuiescence in package engine covers a group that is blocked.
+	needsNoWAL bool
 	// inCI is on how many of the layouts CI runs it.
 	inCI int
 }
@@ -32,7 +35,7 @@ var faults = []fault{
 	{name: "reassign", begin: reassign, needsSpare: true, inCI: 1},
 	{name: "drain", begin: drain, needsSpare: true, inCI: 1},
 	{name: "full-disk", begin: fillDisk, inCI: 1},
-	{name: "hung-disk", begin: hangDisk},
+	{name: "hung-disk", begin: hangDisk, needsNoWAL: true, inCI: 2},
 	{name: "hung-log", begin: hangLog, inCI: 2},
 	{name: "slow-disk", begin: slowDisk, inCI: 1},
 	{name: "freeze", begin: freeze},

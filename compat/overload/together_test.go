@@ -139,6 +139,9 @@ func startFaultRig(t *testing.T, l layout, f fault, admission bool) *faultRig {
 	}
 	settings := []string{"sluice.balancer.enable=false", "offsets.topic.num.partitions=6",
 		"transaction.state.log.num.partitions=6", "share.coordinator.state.topic.num.partitions=6"}
+	if f.needsNoWAL {
+		settings = append(settings, "sluice.wal.max.bytes=0")
+	}
 	if !admission {
 		settings = append(settings, "sluice.admission.delay.ms=0")
 	}

@@ -97,11 +97,11 @@ func (d *device) fileLocked(name string) *cachedFile {
 
 func isWAL(name string) bool { return strings.HasSuffix(name, ".redo") }
 
-// mayWait is false where a mutex may be held. A checkpoint that commits the entries of a running round keeps that round
-// waiting under a partition's lock.
+// mayWait is false where a mutex may be held, as in a truncation. A checkpoint that commits the entries of a running round
+// keeps that round waiting under a partition's lock.
 func mayWait(name string) bool {
-	if !isWAL(name) {
-		return strings.HasSuffix(name, ".log")
+	if !isWAL(name) && !strings.HasSuffix(name, ".log") {
+		return false
 	}
 
 	var callers [24]uintptr
@@ -111,7 +111,7 @@ func mayWait(name string) bool {
 		var frame runtime.Frame
 		frame, more = frames.Next()
 		commits = commits || strings.HasSuffix(frame.Function, ".commitLocked")
-		if commits && strings.HasSuffix(frame.Function, ".checkpointIf") {
+		if commits && strings.HasSuffix(frame.Function, ".checkpointIf") || strings.HasSuffix(frame.Function, ".cutFilesLocked") {
 			return false
 		}
 	}
