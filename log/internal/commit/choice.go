@@ -63,6 +63,9 @@ func (c *choice) observe(now time.Duration, bytes int64, took time.Duration) rou
 	return c.chosen
 }
 
+// restart returns to the write-ahead log, and forgets what was measured.
+func (c *choice) restart(now time.Duration) { *c = choice{start: now, settling: true} }
+
 func (c *choice) endWindow() {
 	heavy := int64(heavyRoundBytes)
 	if c.narrow {

@@ -14,6 +14,8 @@ const (
 	queueSegments = 128
 	// syncDepth is how many segments a bounded checkpoint syncs in parallel. They share the file system's journal commits.
 	syncDepth = 16
+	// fastRate is in bytes per second. A disk that fills a file faster also completes a syncfs quickly.
+	fastRate = 200e6
 	// A checkpoint that ends within quickCheckpoint cannot delay a commit for longer, and is cheaper with a syncfs.
 	quickCheckpoint = 750 * time.Millisecond
 	// A checkpoint that is late and below scarceRate after a quarter of its segments lacks disk operations. Larger files
@@ -23,7 +25,7 @@ const (
 	// Commits may fill the active file to headStart percent of the way to lastPercent before the first segment is synced,
 	// and to lastPercent before the checkpoint ends.
 	headStart, lastPercent = 33, 92
-	// maxHold is the longest wait of a round. Admission takes it for a slower disk, and compat/overload tests that it suffices.
+	// maxHold is the longest wait of a round. It exceeds the delay that the admission of writes aims at, so writers slow down.
 	maxHold = 250 * time.Millisecond
 )
 
@@ -68,8 +70,8 @@ func (l *Log) isAhead() bool {
 
 // needsBound reports whether a syncfs for so many segments could keep commits from the disk for long. It also writes
 // those of the active file, which must be large enough to outlast a slower checkpoint.
-func (l *Log) needsBound(segments int) bool {
-	if l.o.Priority == nil {
+func (l *Log) needsBound(segments int, s schedule) bool {
+	if l.o.Priority == nil || s.fast {
 		return false
 	}
 
@@ -89,7 +91,7 @@ func (l *Log) needsBound(segments int) bool {
 func (l *Log) extendIfScarce(s schedule, i, n int) {
 	done := float64(i) / float64(n)
 	took := (l.o.Clock.Steady() - s.began).Seconds()
-	late := took > done*s.expected.Seconds() || l.isAhead()
+	late := took > done*s.expected.Seconds()
 	slow := done*float64(s.file.used()) < scarceRate*took
 	if !s.heavy || i < n/4 || !late || !slow {
 		return
@@ -118,6 +120,7 @@ func (l *Log) syncBounded(segments []Segment, s schedule) error {
 		if next%syncDepth == 0 {
 			l.awaitTurn(s, next, len(segments))
 			l.extendIfScarce(s, next, len(segments))
+			s.file.eraseStale(1 + (len(segments)-next)/syncDepth)
 		}
 
 		seg := segments[next]

@@ -124,6 +124,8 @@ func (l *Log) checkpointIf(due func(active *file) bool) error {
 
 // retire syncs the segments that f covers and prepares f for reuse. It deletes a file that cannot be written.
 func (l *Log) retire(f *file) error {
+	l.load.growing.Store(l.isOutgrown(f))
+	defer l.load.growing.Store(false)
 	defer l.allowed.set(0)
 
 	segments := f.sortedSegments()
@@ -143,12 +145,13 @@ func (l *Log) retire(f *file) error {
 		expected: min(filledIn, f.busyWithin()),
 		file:     f,
 		heavy:    busy && f.capacity() >= heavySize,
+		fast:     float64(f.used()) > fastRate*filledIn.Seconds(),
 	}))
 	if len(segments) > queueSegments {
 		l.maintenance.perSegment = (l.o.Clock.Steady() - began) / time.Duration(len(segments))
 	}
 
-	size, covered := l.nextSize(f), f.segments
+	size, covered := l.nextSize(f, filledIn), f.segments
 	if err := l.o.Gate.Pass(f.Name(), why, func() error { return l.prepare(f, size) }); err != nil {
 		return err
 	}
@@ -262,7 +265,7 @@ func (l *Log) ensureFile(name string) error {
 	if !needed || l.o.Clock.Now().Before(l.maintenance.retryAt) {
 		return nil
 	}
-	size := l.nextSize(&file{})
+	size := l.nextSize(&file{}, 0)
 	if size <= firstFrame {
 		return nil
 	}

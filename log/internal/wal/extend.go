@@ -7,7 +7,7 @@ import (
 
 // A round of manySegments and bulkBytes shows a bulk load on many partitions. If such a round overflows, it takes a disk
 // operation for each of them, and so starves the checkpoint that would free space.
-const manySegments, bulkBytes = 24, 256 << 10
+const bulkBytes = 256 << 10
 
 // MaxEntry is the size of the data for which MakeSpace provides.
 const MaxEntry = 96 << 10

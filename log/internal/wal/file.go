@@ -92,6 +92,19 @@ func (f *file) zero(from, to int64) error {
 	return nil
 }
 
+// eraseStale overwrites the last of so many parts of the dead frames after f.end. What it leaves is erased by Log.prepare,
+// which also handles a failure.
+func (f *file) eraseStale(parts int) {
+	if f.staleEnd <= f.end {
+		return
+	}
+
+	from := f.staleEnd - wholeBlocks((f.staleEnd-f.end)/int64(parts))
+	if f.zero(from, f.staleEnd) == nil {
+		f.staleEnd = from
+	}
+}
+
 // holdsRecords reports whether the file contains frames, live or dead.
 func (f *file) holdsRecords() bool {
 	return f != nil && (len(f.segments) > 0 || f.staleEnd > firstFrame)

@@ -280,6 +280,7 @@ func (l *Log) commitLocked() error {
 		return l.failLocked(l.syncAtOnce(m.pending))
 	}
 
+	l.load.extending.Store(f.end > f.size && 2*f.size <= f.limit)
 	if f.end > f.size {
 		l.size.Add(f.end - f.size)
 		f.size = f.end

@@ -11,6 +11,9 @@ const (
 	initialSize  = 256 << 10
 	growthFactor = 8
 	freeShare    = 16
+	// Each step costs a checkpoint, and the appends overflow meanwhile. A file that has covered manySegments within
+	// fastFill therefore grows by fastGrowth.
+	manySegments, fastFill, fastGrowth = 24, time.Second, 256
 
 	// Without Options.MaxBytes a file grows to usualSize, or to pieceSize for each of its segments, so that a checkpoint
 	// writes large pieces. largestSize bounds the replay, which reads both files and writes their entries.
@@ -23,7 +26,7 @@ const (
 )
 
 // nextSize returns the size of f for its next use. A file that does not exist yet has the size 0.
-func (l *Log) nextSize(f *file) int64 {
+func (l *Log) nextSize(f *file, filledIn time.Duration) int64 {
 	grow := f.size == 0 || (f.full && l.urgent.Load() == 0)
 	if !grow && f.size <= usualSize {
 		return f.size
@@ -36,12 +39,18 @@ func (l *Log) nextSize(f *file) int64 {
 		return usualSize
 	}
 
-	if !grow {
+	// Commits extend a file without zeros, but on a small disk not up to its limit.
+	extensible := f.limit > 0 && f.limit >= l.sizeLimit(f.limitFor, spare)&^(blockSize-1)
+	if !grow || extensible {
 		return f.size
 	}
 
+	factor := int64(growthFactor)
+	if len(f.segments) >= manySegments && filledIn < fastFill {
+		factor = fastGrowth
+	}
 	limit := l.sizeLimit(len(f.segments), spare)
-	return max(f.size, min(max(growthFactor*f.size, initialSize), limit, f.size+spare/freeShare)&^(blockSize-1))
+	return max(f.size, min(max(factor*f.size, initialSize), limit, f.size+spare/freeShare)&^(blockSize-1))
 }
 
 // spare returns the free disk space above the reserve.
@@ -62,6 +71,14 @@ func (l *Log) shareOf(spare int64) int64 {
 func (l *Log) sizeLimit(segments int, spare int64) int64 {
 	return cmp.Or(l.o.MaxBytes/2, max(usualSize, min(int64(segments)*pieceSize, largestSize, l.shareOf(spare))))
 }
+
+// isOutgrown reports whether f has filled up, and is far below the size that it may have.
+func (l *Log) isOutgrown(f *file) bool {
+	return f.full && 2*f.capacity() <= cmp.Or(l.o.MaxBytes/2, usualSize)
+}
+
+// Growing reports whether a file is being enlarged. The cost of a commit round then says nothing about the log.
+func (l *Log) Growing() bool { return l.load.growing.Load() || l.load.extending.Load() }
 
 // busyWithin is the time within which f fills up under a load that leaves no time to sync its segments one by one.
 func (f *file) busyWithin() time.Duration {

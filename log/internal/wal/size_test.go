@@ -23,11 +23,14 @@ func TestFileSizeFollowsTheWork(t *testing.T) {
 	for name, c := range map[string]struct {
 		maxBytes, spare, size int64
 		segments              int
-		notFull, own          bool
+		notFull, own, fast    bool
 		want                  int64
 	}{
 		"a new file":                   {spare: gib, want: initialSize},
 		"growth in steps":              {spare: 100 * gib, size: 2 * mib, segments: 5000, want: 16 * mib},
+		"a sudden load":                {spare: 100 * gib, size: initialSize, segments: 30, fast: true, want: usualSize},
+		"on few partitions":            {spare: 100 * gib, size: initialSize, segments: 3, fast: true, want: 2 * mib},
+		"on a tiny disk":               {spare: 16 * mib, size: 2 * mib, segments: 30, fast: true, want: 3 * mib},
 		"hundreds of partitions":       {spare: 100 * gib, size: 16 * mib, segments: 300, want: usualSize},
 		"more partitions":              {spare: 100 * gib, size: usualSize, segments: 1024, want: 96 * mib},
 		"thousands of partitions":      {spare: 100 * gib, size: usualSize, segments: 5000, want: largestSize},
@@ -47,7 +50,11 @@ func TestFileSizeFollowsTheWork(t *testing.T) {
 		for i := range c.segments {
 			f.segments[SegmentID{Base: kafkaproto.Offset(i)}] = nil
 		}
-		if got := l.nextSize(f); got != c.want {
+		filledIn := maxAge
+		if c.fast {
+			filledIn = 0
+		}
+		if got := l.nextSize(f, filledIn); got != c.want {
 			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
 		}
 	}

@@ -20,6 +20,8 @@ const (
 type load struct {
 	percent    atomic.Int64 // how full the active file is
 	heavyUntil atomic.Int64 // on the monotonic clock
+	growing    atomic.Bool  // by a checkpoint
+	extending  atomic.Bool  // the last commit has extended a file that is far below its limit
 }
 
 // observe takes the active file, which may be nil. The caller holds Log.mu.
@@ -39,6 +41,7 @@ type schedule struct {
 	began, expected time.Duration
 	file            *file // that retires
 	heavy           bool  // Heavy holds until maintainEvery after the last turn
+	fast            bool  // the file has filled at fastRate
 }
 
 // awaitTurn returns when segment i of n is due.
@@ -56,7 +59,7 @@ func (l *Log) awaitTurn(s schedule, i, n int) {
 
 // syncSpread writes the segments one after the other, and then syncs them. A commit thus waits behind one segment, and not behind all.
 func (l *Log) syncSpread(segments []Segment, s schedule) error {
-	if l.needsBound(len(segments)) {
+	if l.needsBound(len(segments), s) {
 		return l.syncBounded(segments, s)
 	}
 	if len(segments) <= fewSegments || l.o.Spreads != nil && !l.o.Spreads() {
@@ -69,7 +72,7 @@ func (l *Log) syncSpread(segments []Segment, s schedule) error {
 		}
 	}
 
-	if l.needsBound(len(segments)) { // A load has begun meanwhile.
+	if l.needsBound(len(segments), s) { // A load has begun meanwhile.
 		return l.syncBounded(segments, schedule{file: s.file})
 	}
 	return l.o.SyncWritten(len(segments), func(i int) error { return segments[i].Sync() })
