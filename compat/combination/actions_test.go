@@ -31,6 +31,7 @@ var onlineActions = []action{
 	{"store outage", (*world).storeOutage},
 	{"pause uploads", (*world).pauseUploads},
 	{"bulk load", (*world).bulkLoad},
+	{"restore copies of the topics", (*world).restoreCopies},
 }
 
 // offlineActions each end a round, when the clients have stopped and the queues have a backlog.

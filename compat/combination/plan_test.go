@@ -119,6 +119,7 @@ var exempt = map[string]string{
 	"consumer.":                           "times the membership of a consumer group, and decides nothing about records; see compat/queues",
 	"mirror.source.topic.ids":             "a promotion sets it, and every run ends with one",
 	"remote.log.copy.disable":             "an action sets it, and every run has that action",
+	"sluice.cleanup.suspended":            "an action sets it, and every run has that action",
 	"streams.":                            "assigns the tasks of a Kafka Streams application, which needs a JVM; see compat/clients",
 }
 

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -54,6 +57,56 @@ func (w *world) pauseUploads() {
 	w.awaitWrites(20)
 	for _, line := range resume {
 		w.do(line)
+	}
+}
+
+// restoreCopies restores each tiered topic under another name while its clients work. A copy must have every record that the
+// topic has kept at its offsets, unless the restore has listed a transaction as aborted. It must have no other record.
+func (w *world) restoreCopies() {
+	found := 0
+	for _, t := range w.topics {
+		if !tiered(t.settings) {
+			continue
+		}
+
+		name := t.name + ".copy"
+		line := fmt.Sprintf("topic restore %s --as %s --yes --backup %s", t.name, name, time.Now().UTC().Format(time.RFC3339Nano))
+		w.log("sluice %s", line)
+		report := site.JSON[restore.Report](w.Site, line)
+		copied := w.parse(w.Try("consume -e -J --read-committed " + name))
+		kept := w.parse(w.Try("consume -e -J --read-committed " + t.name))
+		w.do("topic alter " + name + " -c " + config.ProtectionKey + "=false")
+		w.Await("", "topic delete --yes "+name)
+
+		w.requireCopy(t, report, copied, kept)
+		found += len(copied)
+	}
+	if found == 0 && slices.ContainsFunc(w.topics, func(t topic) bool { return tiered(t.settings) }) {
+		w.T.Error("the copies have no record")
+	}
+}
+
+func (w *world) requireCopy(t topic, report restore.Report, copied, kept []printed) {
+	offsets := make(map[string]int64) // by id
+	for _, r := range copied {
+		id := r.headers()["id"]
+		offsets[id] = r.Offset
+		w.locked(func() {
+			wrote := func(each *write) bool {
+				return each.id == id && each.outcome != aborted && (each.offset == r.Offset || each.offset < 0)
+			}
+			if !slices.ContainsFunc(w.ledger.writes[partition{t.name, r.Partition}], wrote) {
+				w.T.Errorf("the copy of %s has %+v, which no producer has committed there", t.name, r)
+			}
+		})
+	}
+
+	split := slices.ContainsFunc(report.Lost, func(line string) bool { return strings.Contains(line, "partly uploaded") })
+	for _, r := range kept {
+		at, has := offsets[r.headers()["id"]]
+		if p := report.Partitions[r.Partition]; r.Offset < p.End && !split && (!has || at != r.Offset) {
+			w.T.Errorf("the copy of %s ends at %d, and lacks %+v", t.name, p.End, r)
+		}
 	}
 }
 

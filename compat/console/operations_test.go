@@ -98,6 +98,10 @@ func TestObjectStorage(t *testing.T) {
 	s.await("/object-storage", "Ownership owned", "Topics without a backup 2", "No tiered topics").
 		follow("Back up").want(200, "remote.storage.enable").submit("value=true").submit().want(200, "Changed")
 	s.await("/object-storage", "Topics without a backup 1", "lost A restore would lose", "kept/0", "kept/1")
+	for _, change := range []string{"delete", "purge"} {
+		s.get("/topics/kept/"+change).want(200, "To get the uploaded records back", "sluice topic restore kept")
+	}
+	s.get("/topics/lost/delete").want(200, "permanently deletes")
 	b.open("/object-storage")
 	b.inspect("object-storage")
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
-// advice matches what a command that deletes records says about a tiered topic: the deadline, and the time of a backup.
-var advice = regexp.MustCompile(`copy the bucket's prefix before (\S+) and restore it with --backup (\S+);`)
+// advice matches what a command that deletes records says about a tiered topic: the time of a backup, and the deadline.
+var advice = regexp.MustCompile(`run "sluice topic restore \S+ --backup ([^ "]+)[^"]*"(?: for each)? before (\S+)`)
 
 // mistake runs a command that deletes tiered records, and returns its advice.
 func (r *rig) mistake(line string) (deadline time.Time, backup string) {
@@ -28,9 +28,9 @@ func (r *rig) mistake(line string) (deadline time.Time, backup string) {
 	if found == nil {
 		r.T.Fatalf("%s gave no deadline: %s", line, result.Stderr)
 	}
-	deadline, err := time.Parse(time.RFC3339, found[1])
+	deadline, err := time.Parse(time.RFC3339, found[2])
 	r.Must(err)
-	return deadline, found[2]
+	return deadline, found[1]
 }
 
 func (r *rig) listBackups() []restore.Listed {

@@ -205,7 +205,7 @@ func newBroker(l *Layers) *Broker {
 
 		GroupProtocols: newGroupProtocols(r),
 		Share:          newShare(r),
-		Remote:         newRemote(r),
+		Remote:         newRemote(r).withSafeDelay(),
 
 		SkipUnreadable: splitList(r.str("sluice.coordinator.skip.unreadable")),
 	}

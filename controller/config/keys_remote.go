@@ -63,8 +63,10 @@ var remoteKeys = []Key{
 		Doc: "The longest time that a record waits for its upload, and the time between backups of the metadata.",
 	},
 	{
-		Name: "sluice.remote.delete.delay.ms", Type: Long, Default: "900000", Valid: between(1, 30*86_400_000), Ours: true,
-		Doc: "How long an object is kept after it is no longer needed. It must exceed three times sluice.remote.owner.interval.ms.",
+		Name: DeleteDelayKey, Type: Long, Default: "900000", Valid: between(1, 30*86_400_000), Ours: true,
+		Update: Anywhere, FeatureLevel: 12,
+		Doc: "How long an object is kept after it is no longer needed, and so the time to restore deleted records. That includes " +
+			"merged objects and each earlier copy of a compacted topic. It must exceed three times sluice.remote.owner.interval.ms.",
 	},
 	{
 		Name: "sluice.remote.owner.interval.ms", Type: Long, Default: "60000", Valid: between(100, 3_600_000), Ours: true,

@@ -261,6 +261,11 @@ var topicKeys = []Key{
 		Doc:     "The age at which a segment is rolled even if it is not full. A record can outlast retention.ms by this long.",
 	},
 	{
+		Name: CleanupSuspendedKey, Type: Bool, Default: "false", Ours: true, FeatureLevel: 12,
+		Doc: "If true, neither retention nor compaction deletes a record of the topic. Uploaded segments still leave the disks. " +
+			"`sluice topic restore` sets it, so that you can check the settings first.",
+	},
+	{
 		Name: "sluice.compression.validate", Type: Bool, Default: "true", Ours: true, FeatureLevel: 2,
 		Aliases: []Alias{{Name: "sluice.compression.validate"}}, Doc: docValidate,
 	},

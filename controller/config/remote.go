@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// DeleteDelayKey is how long an object stays after it is no longer needed.
+const DeleteDelayKey = "sluice.remote.delete.delay.ms"
+
 // Remote is the settings of object storage. Fields marked * can change at run time. It holds no credentials.
 type Remote struct {
 	URL       string // "": no object storage
@@ -24,7 +27,7 @@ type Remote struct {
 	CAFile          string
 
 	UploadInterval     time.Duration // *
-	DeleteDelay        time.Duration
+	DeleteDelay        time.Duration // *
 	OwnerInterval      time.Duration
 	ListOffsetsTimeout time.Duration // *
 	CopyRate           int64         // * bytes per second; 0: no bound
@@ -34,6 +37,12 @@ type Remote struct {
 
 // Lease is how long a broker may write after it has confirmed the cluster's ownership.
 func (r Remote) Lease() time.Duration { return 3 * r.OwnerInterval }
+
+// withSafeDelay lengthens a delete delay that a node's own interval has outgrown, as after a restore with other files.
+func (r Remote) withSafeDelay() Remote {
+	r.DeleteDelay = max(r.DeleteDelay, r.Lease()+time.Millisecond)
+	return r
+}
 
 func newRemote(r reader) Remote {
 	rate := func(name string) int64 {
@@ -53,7 +62,7 @@ func newRemote(r reader) Remote {
 		CAFile:          r.str("sluice.remote.ca.file"),
 
 		UploadInterval:     r.millis("sluice.remote.upload.interval.ms"),
-		DeleteDelay:        r.millis("sluice.remote.delete.delay.ms"),
+		DeleteDelay:        r.millis(DeleteDelayKey),
 		OwnerInterval:      r.millis("sluice.remote.owner.interval.ms"),
 		ListOffsetsTimeout: r.millis("remote.list.offsets.request.timeout.ms"),
 		CopyRate:           rate("remote.log.manager.copy.max.bytes.per.second"),

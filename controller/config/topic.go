@@ -10,6 +10,9 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 )
 
+// CleanupSuspendedKey suspends the retention and compaction of one topic.
+const CleanupSuspendedKey = "sluice.cleanup.suspended"
+
 // TimestampType is message.timestamp.type.
 type TimestampType int8
 
@@ -43,6 +46,8 @@ type Topic struct {
 	MaxCompactionLag  time.Duration
 	FileDeleteDelay   time.Duration
 	MinCleanableRatio float64
+	// CleanupSuspended is sluice.cleanup.suspended. The other fields have the values that apply once it ends.
+	CleanupSuspended bool
 
 	SegmentBytes   int
 	SegmentAge     time.Duration
@@ -124,6 +129,7 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 		ThroughBucket:        r.str(ReplicationPathKey) == "bucket",
 		ProducerExpiry:       l.brokerReader().millis("producer.id.expiration.ms"),
 		MaxProducers:         l.brokerReader().number("sluice.partition.max.producers"),
+		CleanupSuspended:     r.flag(CleanupSuspendedKey),
 		TrustCompressed:      !r.flag("sluice.compression.validate"),
 	}
 	if r.str("message.timestamp.type") == "LogAppendTime" {
@@ -198,6 +204,10 @@ func (t *Topic) StoreConfig(id kafkaproto.PartitionID) store.Config {
 	}
 	if !t.Compact && !t.Delete {
 		c.Delete, c.RetentionBytes, c.RetentionAge = true, -1, -1
+	}
+	if t.CleanupSuspended { // The policy stays, because it decides what the bucket holds.
+		c.RetentionBytes, c.RetentionAge = -1, -1
+		c.MinCompactionLag, c.MaxCompactionLag = math.MaxInt64, 0
 	}
 	return c
 }

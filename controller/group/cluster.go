@@ -40,7 +40,7 @@ var defaultSettings = sync.OnceValue(func() *config.Resolver {
 	return config.NewResolver(static)
 })
 
-func (c cluster) topics() shard.Topics { return imageTopics{c.o.Image()} }
+func (c cluster) topics() shard.Topics { return imageTopics{img: c.o.Image(), assignable: true} }
 
 // awaits reports whether the acked retention of a topic lists a group. Without its offsets the group would block deletion,
 // and repeat the records that other groups still hold.
@@ -66,7 +66,7 @@ func (c cluster) consumerSettings(id string) consumer.Settings {
 func (i imageTopics) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for t := range i.img.Topics() {
-			if !yield(t.Name) {
+			if i.has(t) && !yield(t.Name) {
 				return
 			}
 		}

@@ -10,14 +10,20 @@ import (
 )
 
 // ImageTopics gives the topics of an image.
-func ImageTopics(img *meta.Image) Topics { return imageTopics{img} }
+func ImageTopics(img *meta.Image) Topics { return imageTopics{img: img} }
 
-type imageTopics struct{ img *meta.Image }
+type imageTopics struct {
+	img *meta.Image
+	// assignable leaves out the topics that are being restored.
+	assignable bool
+}
+
+func (i imageTopics) has(t *meta.Topic) bool { return t != nil && !(i.assignable && i.img.Seeding(t)) }
 
 // Topic implements Topics.
 func (i imageTopics) Topic(name string) (kafkaproto.TopicID, int32, bool) {
 	t := i.img.Topic(name)
-	if t == nil {
+	if !i.has(t) {
 		return kafkaproto.TopicID{}, 0, false
 	}
 	return t.ID, int32(len(i.img.Source(t).Partitions)), true
@@ -26,7 +32,7 @@ func (i imageTopics) Topic(name string) (kafkaproto.TopicID, int32, bool) {
 // TopicName implements Topics.
 func (i imageTopics) TopicName(id kafkaproto.TopicID) (string, bool) {
 	t := i.img.TopicByID(id)
-	if t == nil {
+	if !i.has(t) {
 		return "", false
 	}
 	return t.Name, true

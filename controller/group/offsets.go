@@ -25,6 +25,7 @@ type commitInput struct {
 	partitions       []shard.CommitPartition
 	mirrored         bool
 	seek             bool // from an operator, a mirror or a restore, and not from a consumer
+	adds             bool // from CommitRestored
 	user             *usage.User
 }
 
@@ -64,6 +65,9 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 			continue
 		}
 		key := offsets.Key{Group: in.group, Topic: p.Topic, Partition: p.Partition}
+		if in.adds && m.hasOffset(key, p) {
+			continue
+		}
 		if codes[i] = kafkaproto.Code(m.offsets.Charge(user, key, p.Metadata, in.producer)); codes[i] != 0 {
 			continue
 		}
@@ -84,6 +88,8 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 // checkCommit returns nil if the sender may commit. A sender outside any group may create one that has only offsets.
 func (m *Machine) checkCommit(in *commitInput) *kerr.Error {
 	switch g := m.find(in.group); {
+	case in.adds:
+		return m.checkAdd(in.group)
 	case g != nil:
 		return g.CheckCommit(&shard.Commit{
 			Version: in.version, Transactional: in.producer != nil,

@@ -29,6 +29,9 @@ func (s *Service) withEpochs(in *commitInput, p shard.CommitPartition) shard.Com
 	if restored := img.RestoredTopic(t.Name); in.seek && img.Restoring() && restored != nil && int(p.Partition) < len(restored.Seeds) {
 		p.CurrentEpoch = kafkaproto.LeaderEpoch(restored.Seeds[p.Partition].Term + 1) // It has no leader until the restore ends.
 	}
+	if in.seek && img.Seeding(t) {
+		p.CurrentEpoch = kafkaproto.LeaderEpoch(img.TopicRestore(t.Name).Term + 1)
+	}
 	if listed && p.CurrentEpoch > 0 && img.FeatureLevel() >= feature.Level9 {
 		p.IntactThrough = p.CurrentEpoch + lossless
 	}

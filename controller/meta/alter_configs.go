@@ -125,6 +125,9 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 	if err != nil {
 		return nil, err
 	}
+	if value, ok := t.Config[config.CleanupSuspendedKey]; ok && replace && next[config.CleanupSuspendedKey] == "" {
+		next[config.CleanupSuspendedKey] = value // only a request that names the key ends the suspension
+	}
 	if err := e.checkTiering(t.Name, t.Config, next); err != nil {
 		return nil, err
 	}
@@ -213,6 +216,9 @@ func (e *execution) alterBroker(r AlterResource, replace bool) (Record, error) {
 	}
 	if _, ok := set[config.LeaderRacksKey]; ok && r.Name != "" {
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%s applies to the whole cluster: set it without a broker id.", config.LeaderRacksKey)
+	}
+	if err := e.checkDeleteDelay(r.Name, set); err != nil {
+		return nil, err
 	}
 	return brokerConfigRecord{Broker: r.Name, Version: version + 1, Set: set, Delete: remove, FollowAuthor: r.Author}, nil
 }

@@ -169,6 +169,9 @@ func (r removeTopicRecord) apply(i *Image) error {
 	i.byName = treeDelete(i.byName, t.Name)
 	i.byID = treeDelete(i.byID, t.ID)
 	i.mirrors.topics = treeDelete(i.mirrors.topics, t.Name)
+	if r := i.TopicRestore(t.Name); r != nil && r.ID == t.ID {
+		i.topicRestores.set(t.Name, nil)
+	}
 	i.count(t, nil)
 	i.addTombstone(t.ID)
 	if collides(t.Name) {

@@ -28,7 +28,7 @@ type Backup struct {
 // RecordBackup stores the series, or a backup that was written. Its result is BackupChanged.
 type RecordBackup struct{ Backup Backup }
 
-// BackupChanged is the result of RecordBackup and ChangeRestore.
+// BackupChanged is the result of RecordBackup, ChangeRestore and ChangeTopicRestore.
 type BackupChanged struct{}
 
 func (RecordBackup) command() {}
@@ -92,6 +92,8 @@ func (i *Image) BackupRecords() (records []Record, omitted []string) {
 			if !IsInternal(r.Name) {
 				records = append(records, r.withoutPlacement())
 			}
+		case topicRestoreRecord:
+			records = append(records, r.forBackup())
 		case groupConfigRecord:
 			r.Mirrored = nil
 			records = append(records, r)
@@ -155,5 +157,6 @@ func (i *Image) BackupDiffers(old *Image) bool {
 	return i.acls != old.acls || i.schemas != old.schemas || i.brokers[""] != old.brokers[""] || i.featuresEpoch != old.featuresEpoch ||
 		i.groups.byID.root != old.groups.byID.root || i.quotas.root != old.quotas.root ||
 		i.clientMetrics.root != old.clientMetrics.root || i.credentials.scram.root != old.credentials.scram.root ||
+		!slices.EqualFunc(i.topicRestores.running, old.topicRestores.running, func(a, b *TopicRestore) bool { return a.ID == b.ID }) ||
 		slices.ContainsFunc(TopicChanges(old, i), func(c Change) bool { return c.Old == nil || c.New == nil || c.Old.Version != c.New.Version })
 }

@@ -146,7 +146,7 @@ func (e *execution) checkNewName(name string) error {
 		return kafkaproto.Faultf(kerr.InvalidTopicException,
 			"Topic '%s' collides with existing topic: %s", name, strings.Join(others, ", "))
 	}
-	return nil
+	return e.image.checkNotReserved(name)
 }
 
 // newConfig checks a new topic's settings. A key given twice keeps its last value.

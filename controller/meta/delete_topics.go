@@ -41,6 +41,9 @@ func (e *execution) deleteTopics(c DeleteTopics) Result {
 			row.Err = err
 		case !e.layers.BrokerFlag("delete.topic.enable"):
 			row.Err = kafkaproto.Faultf(kerr.TopicDeletionDisabled, "delete.topic.enable is false")
+		case e.image.Seeding(t):
+			row.Err = kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is being restored. To undo that, run "+
+				"`sluice topic restore %s --cancel`.", t.Name, e.image.Source(t).Name)
 		case e.protects(t):
 			row.Err = protectedTopic(t.Name, "it cannot be deleted")
 		default:

@@ -83,6 +83,8 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res, err = e.recordBackup(c)
 	case ChangeRestore:
 		res, err = e.changeRestore(c)
+	case ChangeTopicRestore:
+		res, err = e.changeTopicRestore(c)
 	case ChangeMirror:
 		res, err = e.changeMirror(c)
 	case SyncMirror:

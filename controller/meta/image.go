@@ -36,6 +36,7 @@ type Image struct {
 	mirrors       mirrorSet
 	remote        remoteState
 	backups       backupState
+	topicRestores topicRestores
 	quotas        quotaRules
 	clientMetrics tree[string, clientMetricsRecord]
 	schemas       *Schemas // nil: none
@@ -63,6 +64,7 @@ func Empty() *Image {
 		mirrors:       newMirrorSet(),
 		remote:        newRemoteState(),
 		backups:       backupState{topics: newTree[string, *RestoredTopic]()},
+		topicRestores: topicRestores{byName: newTree[string, *TopicRestore]()},
 		quotas:        quotaRules{compare: quota.Entity.Compare},
 		clientMetrics: newTree[string, clientMetricsRecord](),
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -147,6 +148,22 @@ func (e *execution) schedulePurge(t *Topic) {
 	if t.Config[config.RemoteEnableKey] == "true" || e.image.remote.owner.Established && !t.IsView() {
 		e.emit(purgeRecord{ID: id(t.ID), Version: e.image.version})
 	}
+}
+
+// checkDeleteDelay checks a new value among a broker's settings. All nodes must agree, because any of them states deadlines.
+func (e *execution) checkDeleteDelay(broker string, set map[string]string) error {
+	text, changes := set[config.DeleteDelayKey]
+	delay, _ := strconv.ParseInt(text, 10, 64) // It is canonical.
+	switch interval := e.number("sluice.remote.owner.interval.ms"); {
+	case !changes:
+		return nil
+	case broker != "":
+		return kafkaproto.Faultf(kerr.InvalidRequest, "%s applies to the whole cluster: set it without a broker id.", config.DeleteDelayKey)
+	case delay <= 3*interval:
+		return kafkaproto.Faultf(kerr.InvalidConfig, "%s (%d) must exceed three times sluice.remote.owner.interval.ms (%d).",
+			config.DeleteDelayKey, delay, interval)
+	}
+	return nil
 }
 
 // checkTiering checks the change of a topic's object storage settings, and may add its cleanup policy to next.

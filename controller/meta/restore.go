@@ -113,6 +113,8 @@ func (i *Image) CheckEmpty() error {
 		has = "schemas"
 	case treeLen(i.mirrors.byName) > 0:
 		has = "a mirror"
+	case len(i.RunningTopicRestores()) > 0:
+		has = "a running restore of a topic"
 	default:
 		return nil
 	}
@@ -182,7 +184,7 @@ func (i *Image) checkRestoring(c Command) error {
 		collides = slices.ContainsFunc(c.Topics, func(t NewTopic) bool { return !IsInternal(t.Name) })
 	case DeleteTopics:
 		collides = len(c.Topics) > 0
-	case CreatePartitions, ChangeSchemas, ChangeMirror:
+	case CreatePartitions, ChangeSchemas, ChangeMirror, ChangeTopicRestore:
 		collides = true
 	}
 	if !collides {
@@ -267,6 +269,8 @@ func (e *execution) restoreRecord(text string) error {
 		return e.emitChecked(brokerConfigRecord{Version: old.version + 1, Set: set, FollowAuthor: r.FollowAuthor})
 	case viewRecord:
 		wanted = img.TopicByID(kafkaproto.TopicID(r.Source)) != nil && !slices.Contains(img.Restore().Exclude, r.Name)
+	case topicRestoreRecord:
+		wanted = img.TopicByID(kafkaproto.TopicID(r.ID)) != nil
 	case aclRecord:
 		wanted = img.acls.With(r.Binding).Len() > img.acls.Len()
 	case scramRecord:
@@ -287,10 +291,13 @@ func (e *execution) restoreRecord(text string) error {
 	return e.emitChecked(r)
 }
 
-// restoreTopic places a topic on this cluster's brokers, with fewer replicas if there are fewer brokers.
-func (e *execution) restoreTopic(r topicRecord) (err error) {
-	restored, ok := treeGet(e.image.backups.topics, r.Name)
-	if !ok || len(r.Partitions) == 0 {
+func (e *execution) restoreTopic(r topicRecord) error {
+	return e.placeRestored(r, e.image.RestoredTopic(r.Name))
+}
+
+// placeRestored places a topic on this cluster's brokers, with fewer replicas if there are fewer brokers.
+func (e *execution) placeRestored(r topicRecord, restored *RestoredTopic) (err error) {
+	if restored == nil || len(r.Partitions) == 0 {
 		return nil
 	}
 	replication := min(len(r.Partitions[0].Replicas), max(e.image.MaxReplication(), 1))

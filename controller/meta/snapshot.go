@@ -56,6 +56,7 @@ func (i *Image) Snapshot() []Record {
 	}
 	records = i.remote.appendSnapshot(records)
 	records = i.backups.appendSnapshot(records)
+	records = i.topicRestores.appendSnapshot(records)
 	records = i.mirrors.appendSnapshot(records)
 	records = i.Schemas().appendSnapshot(records)
 	records = i.credentials.appendSnapshot(records)

@@ -52,6 +52,8 @@ var (
 	}, feature.Level6: {
 		meta.ChangeSchemas{}, meta.ChangeRemote{},
 		meta.RecordBackup{}, meta.ChangeRestore{},
+	}, feature.Level12: {
+		meta.ChangeTopicRestore{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},

@@ -1,8 +1,13 @@
 package share
 
 import (
+	"cmp"
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/share/internal/route"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -44,6 +49,20 @@ func positionsOf(entries []state.Entry) map[kafkaproto.PartitionID]Position {
 // AlterMirrored is like AlterOffsets, for start offsets that a mirror has copied.
 func (s *Service) AlterMirrored(req *kmsg.AlterShareGroupOffsetsRequest, done func(*kmsg.AlterShareGroupOffsetsResponse)) {
 	s.alterOffsets(req, state.Copied, nil, done)
+}
+
+// SetRestored stores the start offsets of a topic that is being restored. The group may have members, because they cannot
+// see that topic yet. It fails with GROUP_ID_NOT_FOUND if the group is of another type.
+func (s *Service) SetRestored(group string, starts map[kafkaproto.PartitionID]kafkaproto.Offset, done func(error)) {
+	s.o.Groups.ShareGroupStatus(group, true, func(_ bool, err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		route.Gather(slices.SortedFunc(maps.Keys(starts), state.CompareIDs), func(id kafkaproto.PartitionID, altered func(error)) {
+			s.alterPartition(state.Key{Group: group, ID: id}, starts[id], state.Sought, nil, altered)
+		}, func(errs []error) { done(cmp.Or(errs...)) })
+	})
 }
 
 // marksResets reports whether the state of a topic's partitions records who reset it.

@@ -39,7 +39,7 @@ type Request struct {
 	// Backup is the sequence number of a backup, or 0 for the newest. A number also brings back the records that were
 	// deleted after that backup, as far as their objects exist.
 	Backup int64 `json:"backup,omitempty"`
-	// TimeMs is the subject of Find.
+	// TimeMs is the subject of Find. For a topic, it selects the backup instead of a number.
 	TimeMs int64 `json:"time_ms,omitempty"`
 	// Exclude names the topics to leave out.
 	Exclude []string `json:"exclude,omitempty"`
@@ -47,6 +47,9 @@ type Request struct {
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// Drill makes a Plan on a cluster that is in use describe the restore of that cluster's own backup.
 	Drill bool `json:"drill,omitempty"`
+	// Topic is the name of a topic in the backup, and As that of the new topic if it differs.
+	Topic string `json:"topic,omitempty"`
+	As    string `json:"as,omitempty"`
 }
 
 // Response is the response to RestoreCluster, version 0.
@@ -65,6 +68,9 @@ type Report struct {
 	Leaderless int `json:"leaderless"`
 	// Backups is the result of List, oldest first.
 	Backups []Listed `json:"backups,omitempty"`
+	// Choices are the result of a PlanTopic that names no backup, newest first. If none of them precedes a deletion of
+	// the topic, the report has nothing else.
+	Choices []Choice `json:"choices,omitempty"`
 }
 
 // version0 implements the methods that kmsg.Request and kmsg.Response share.
@@ -78,7 +84,7 @@ func (version0) IsFlexible() bool  { return false }
 
 // Timeout implements kmsg.TimeoutRequest.
 func (r *Request) Timeout() int32 {
-	if r.Action == Describe {
+	if r.Action == Describe || r.Action == DescribeTopic {
 		return 0
 	}
 	return math.MaxInt32

@@ -104,7 +104,9 @@ func (b *Broker) metadataAnswer(
 	all := req.Topics == nil || r.Version == 0 && len(req.Topics) == 0
 	if all {
 		for t := range img.Topics() {
-			resp.Topics = append(resp.Topics, b.metadataTopic(img, t, req.IncludeTopicAuthorizedOperations))
+			if !img.Seeding(t) {
+				resp.Topics = append(resp.Topics, b.metadataTopic(img, t, req.IncludeTopicAuthorizedOperations))
+			}
 		}
 		return resp
 	}
@@ -148,7 +150,7 @@ func unnull(s *string) string {
 func (b *Broker) metadataByID(
 	img *meta.Image, req *kmsg.MetadataRequest, id kafkaproto.TopicID, version int16,
 ) kmsg.MetadataResponseTopic {
-	if t := img.TopicByID(id); t != nil && version >= 12 {
+	if t := img.TopicByID(id); t != nil && !img.Seeding(t) && version >= 12 {
 		return b.metadataTopic(img, t, req.IncludeTopicAuthorizedOperations)
 	}
 	mt := kmsg.NewMetadataResponseTopic()
@@ -160,7 +162,7 @@ func (b *Broker) metadataByID(
 func (b *Broker) metadataByName(
 	r *Request, img *meta.Image, req *kmsg.MetadataRequest, name string, failed error,
 ) kmsg.MetadataResponseTopic {
-	if t := img.Topic(name); t != nil {
+	if t := img.Topic(name); t != nil && !img.Seeding(t) {
 		return b.metadataTopic(img, t, req.IncludeTopicAuthorizedOperations)
 	}
 	mt := kmsg.NewMetadataResponseTopic()

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -13,7 +15,7 @@ func (b *Broker) restoreCluster(r *Request) {
 	b.spawn(func() {
 		req, resp := r.Body.(*restore.Request), new(restore.Response)
 		var err error
-		if !backup.IsAuthor(b.Controller.Image(), r.actor()) {
+		if req.Action.ForTopic() || !backup.IsAuthor(b.Controller.Image(), r.actor()) {
 			err = r.check(acl.Alter, acl.Cluster())
 		}
 		if err == nil {
@@ -23,6 +25,11 @@ func (b *Broker) restoreCluster(r *Request) {
 				r.changed(acl.Cluster(), kafkaproto.Code(err), "restore from backup %d", resp.Backup.Sequence)
 			case restore.Cancel:
 				r.changed(acl.Cluster(), kafkaproto.Code(err), "cancel the restore")
+			case restore.StartTopic:
+				r.changed(acl.Topic(cmp.Or(req.As, req.Topic)), kafkaproto.Code(err), "restore topic %.260q from backup %d",
+					req.Topic, cmp.Or(resp.Backup.Sequence, req.Backup))
+			case restore.CancelTopic:
+				r.changed(acl.Topic(cmp.Or(req.As, req.Topic)), kafkaproto.Code(err), "cancel the restore")
 			default: // the other actions change nothing
 			}
 		}

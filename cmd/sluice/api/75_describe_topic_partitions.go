@@ -111,7 +111,9 @@ func describedNames(img *meta.Image, req *kmsg.DescribeTopicPartitionsRequest) [
 	}
 	if len(req.Topics) == 0 {
 		for t := range img.Topics() {
-			set[t.Name] = true
+			if !img.Seeding(t) {
+				set[t.Name] = true
+			}
 		}
 	}
 	names := make([]string, 0, len(set))
@@ -130,7 +132,7 @@ func (b *Broker) describedTopic(
 	rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	rt.Topic, rt.AuthorizedOperations = &name, topicOperations
 	t := img.Topic(name)
-	if t == nil {
+	if t == nil || img.Seeding(t) {
 		rt.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		if meta.CheckTopicName(name) != nil {
 			rt.ErrorCode = kerr.InvalidTopicException.Code

@@ -45,6 +45,9 @@ func (b *Broker) PublishTopics(img *meta.Image) {
 		byID:   make(map[kafkaproto.TopicID]*Topic, img.TopicCount()),
 	}
 	for t := range img.Topics() {
+		if img.Seeding(t) {
+			continue
+		}
 		source := img.Source(t)
 		nt := &Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, Config: t.Settings(b.Config), logs: source.ID}
 		nt.Check, nt.mirrored = checkOf(nt.Config), img.Mirrored(t.Name)

@@ -49,10 +49,13 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 		s.configureAll() // broker settings are the defaults of every topic
 	}
 	// Collect the changes of all topics, so that they share a journal commit.
-	var specs []engine.Spec
+	specs := s.endSeeding(old, img)
 	var gone unwanted
 	var deleted []kafkaproto.TopicID
 	for _, c := range meta.TopicChanges(old, img) {
+		if c.New != nil && c.Old != nil && old.Seeding(c.Old) {
+			continue
+		}
 		if c.New != nil {
 			local, moved := s.configure(c.New, samePartitions(old, img, c))
 			specs, gone.moved = append(specs, local...), append(gone.moved, b.keepUnrecovered(c.New, moved)...)
@@ -84,6 +87,32 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 	b.API.PublishTopics(img)
 }
 
+// endSeeding takes over the logs of the topics whose restore has ended. It returns the specs of the restored ones, and
+// deletes the logs of the cancelled ones.
+func (s *partitionSet) endSeeding(old, img *meta.Image) (specs []engine.Spec) {
+	b := s.b
+	b.objects.StopTopicSeeding(img)
+	for _, r := range old.RunningTopicRestores() {
+		if old.TopicByID(r.ID) == nil {
+			continue
+		}
+		if t := img.TopicByID(r.ID); t != nil {
+			local, _ := s.configure(t, nil)
+			specs = append(specs, local...)
+			continue
+		}
+
+		var seeded unwanted
+		for _, l := range b.Store.Logs() {
+			if l.ID().Topic == r.ID {
+				seeded.deleted = append(seeded.deleted, l.ID())
+			}
+		}
+		b.removeReplicas(seeded, b.Store.DeleteLogs)
+	}
+	return specs
+}
+
 func (s *partitionSet) setUnconfirmed(now bool) {
 	switch was := s.unconfirmed.Swap(now); {
 	case now && !was:
@@ -98,7 +127,7 @@ func (s *partitionSet) setUnconfirmed(now bool) {
 // its open partitions. It returns the specs to pass to the engine, which carry the same settings, and the open
 // partitions whose replica has moved to another broker. It skips the open partitions that are marked in same.
 func (s *partitionSet) configure(t *meta.Topic, same []bool) (local []engine.Spec, moved []kafkaproto.PartitionID) {
-	if s.img.Restoring() && !t.Internal { // package backup is seeding its logs
+	if (s.img.Restoring() && !t.Internal) || s.img.Seeding(t) { // package backup is seeding its logs
 		return nil, nil
 	}
 	b := s.b

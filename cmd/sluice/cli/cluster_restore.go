@@ -114,7 +114,7 @@ func (e *env) restoreCluster(c *client, req restore.Request, yes, dryRun bool) (
 	if report, err = e.restoreRequest(c, req); err != nil {
 		return report, err
 	}
-	if report, err = e.followRestore(c, report); err != nil {
+	if report, err = e.followRestore(c, restore.Request{Action: restore.Describe}, report); err != nil {
 		return report, fmt.Errorf("the restore has not finished; the cluster keeps trying, and this command can be repeated: %w", err)
 	}
 	e.say("the backup may lack changes to settings, so %s", awaitsConfirmation)
@@ -122,7 +122,7 @@ func (e *env) restoreCluster(c *client, req restore.Request, yes, dryRun bool) (
 }
 
 // followRestore waits for the end of a restore. It gives up on a problem that has lasted for --timeout.
-func (e *env) followRestore(c *client, report restore.Report) (_ restore.Report, err error) {
+func (e *env) followRestore(c *client, describe restore.Request, report restore.Report) (_ restore.Report, err error) {
 	said, healthy, leaderless := "", time.Now(), 0
 	for {
 		problem := report.Problem
@@ -146,7 +146,7 @@ func (e *env) followRestore(c *client, report restore.Report) (_ restore.Report,
 		if !pause(e.ctx, restorePoll) {
 			return report, e.ctx.Err()
 		}
-		if report, err = e.restoreRequest(c, restore.Request{Action: restore.Describe}); err != nil {
+		if report, err = e.restoreRequest(c, describe); err != nil {
 			return report, err
 		}
 	}
@@ -177,9 +177,8 @@ func (e *env) restoreRequest(c *client, req restore.Request) (restore.Report, er
 }
 
 func writeRestore(w io.Writer, r restore.Report, color bool) {
-	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	verb := map[restore.Stage]string{"": "would restore", restore.Done: "restored"}[r.Stage]
-	writeTo(w, "%s cluster %s from backup %d of %s\n", cmp.Or(verb, "restoring"), quoteLine(r.Cluster), r.Backup.Sequence, at(r.Backup.TimeMs))
+	writeTo(w, "%s cluster %s from backup %d of %s\n", cmp.Or(verb, "restoring"), quoteLine(r.Cluster), r.Backup.Sequence, secondsText(r.Backup.TimeMs))
 	for _, line := range r.Lost {
 		writeTo(w, "not restored: %s\n", quoteLine(line))
 	}
@@ -187,7 +186,7 @@ func writeRestore(w io.Writer, r restore.Report, color bool) {
 	c := r.Counts
 	writeTo(w, "%s with %s, %s, %s, %s, %s, %s\n", n(c.Topics, "topic"), n(c.Partitions, "partition"), n(c.Views, "view"),
 		n(c.Schemas, "schema"), n(c.Users, "user"), n(c.ACLs, "ACL"), n(c.Quotas, "quota"))
-	writeTo(w, "positions of %s as of %s; %s of compacted topics to download\n", n(c.Groups, "group"), at(r.Positions.TimeMs), bytesText(c.DownloadBytes))
+	writeTo(w, "positions of %s as of %s; %s of compacted topics to download\n", n(c.Groups, "group"), secondsText(r.Positions.TimeMs), bytesText(c.DownloadBytes))
 	for _, line := range r.Changed {
 		writeTo(w, "changed: %s\n", quoteLine(line))
 	}
@@ -195,11 +194,15 @@ func writeRestore(w io.Writer, r restore.Report, color bool) {
 	if r.Problem != "" {
 		writeTo(w, "problem: %s\n", quoteLine(r.Problem))
 	}
+	writeRestoredPartitions(w, r.Partitions, color)
+}
+
+func writeRestoredPartitions(w io.Writer, partitions []restore.Partition, color bool) {
 	var rows [][]string
-	for _, p := range r.Partitions {
+	for _, p := range partitions {
 		uploaded := "-"
 		if p.UploadedMs > 0 {
-			uploaded = at(p.UploadedMs)
+			uploaded = secondsText(p.UploadedMs)
 		}
 		rows = append(rows, []string{p.Topic, fmt.Sprint(p.Partition), fmt.Sprint(p.Start), fmt.Sprint(p.End), uploaded})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 )
 
@@ -165,7 +166,7 @@ letters or other readers, unless you pass --force. It keeps a dead-letter topic 
 				if ok, err := e.confirm("delete queue", []string{queueLossText(loss)}, yes, dryRun); !ok {
 					return err
 				}
-				advise := e.undoAdvice(c, loss.Tiered)
+				advise := e.undoAdvice(c, loss.Tiered, objects.DeletedTopic)
 				if err = e.timed(func(ctx context.Context) error { return queues.Delete(ctx, c.service(), args[0], force) }); err == nil {
 					e.say("deleted queue %s", args[0])
 					advise(loss.Tiered)

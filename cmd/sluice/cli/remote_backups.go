@@ -26,7 +26,8 @@ objects after sluice.remote.delete.delay.ms. INTACT-UNTIL is the earliest time f
 deletes nothing. An incomplete backup still restores its settings and its other records. LACKING names up to ten
 affected topics.
 
-Pass a BACKUP or a TIME to "sluice cluster restore --backup". See "sluice docs backup-and-migration/backup".`,
+Pass a BACKUP or a TIME to the --backup of "sluice topic restore" or "sluice cluster restore".
+See "sluice docs backup-and-migration/backup".`,
 		Example: `  sluice remote backups
   sluice remote backups -o name
   sluice remote backups -o json`,
@@ -67,10 +68,7 @@ func backupListing() listing[restore.Listed] {
 	}
 }
 
-// backupTime has milliseconds, so that --backup with that time selects the same backup.
-func backupTime(ms int64) string {
-	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z07:00")
-}
+func backupTime(ms int64) string { return objects.BackupTime(ms) }
 
 // backupChoice is the value of --backup. The zero value selects the newest backup.
 type backupChoice struct {
@@ -119,7 +117,7 @@ func (e *env) backupSequence(c *client, choice backupChoice) (int64, error) {
 }
 
 // undoAdvice must be called before records of tiered topics are deleted. Its result says how to get them back.
-func (e *env) undoAdvice(c *client, tiered []string) (say func(deleted []string)) {
+func (e *env) undoAdvice(c *client, tiered []string, mistake objects.Mistake) (say func(deleted []string)) {
 	began := e.now()
 	var window objects.UndoWindow
 	if len(tiered) > 0 && !e.quiet {
@@ -129,15 +127,8 @@ func (e *env) undoAdvice(c *client, tiered []string) (say func(deleted []string)
 	}
 
 	return func(deleted []string) {
-		const manual = `see "sluice docs backup-and-migration/backup"`
-		switch names := wording.SomeOf(deleted); {
-		case len(deleted) == 0:
-		case window.Delay == 0 || window.LastBackupMs == 0:
-			e.say("to get the uploaded records of %s back, copy the bucket's prefix within sluice.remote.delete.delay.ms "+
-				"(15 minutes by default); %s", names, manual)
-		default:
-			e.say("to get the uploaded records of %s back, copy the bucket's prefix before %s and restore it with --backup %s; %s",
-				names, began.Add(window.Delay).UTC().Format(time.RFC3339), backupTime(window.LastBackupMs), manual)
+		if len(deleted) > 0 {
+			e.say("to get the uploaded records of %s back, %s", wording.SomeOf(deleted), window.Advice(began, deleted, mistake))
 		}
 	}
 }

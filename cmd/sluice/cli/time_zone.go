@@ -18,6 +18,7 @@ var timeFlags = map[string][]string{
 	"sluice get":             {"from", "to"},
 	"sluice group seek":      {"to"},
 	"sluice queue replay":    {"since"},
+	"sluice topic restore":   {"backup"},
 	"sluice topic trim":      {"to"},
 	"sluice view test":       {"offset"},
 }

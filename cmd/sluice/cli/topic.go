@@ -20,7 +20,7 @@ func (e *env) topicCommand() *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE:    e.noun,
 	}
-	cmd.AddCommand(e.topicListCommand(), e.topicCreateCommand(), e.topicSetReplicasCommand(), e.topicEraseCommand())
+	cmd.AddCommand(e.topicListCommand(), e.topicCreateCommand(), e.topicSetReplicasCommand(), e.topicEraseCommand(), e.topicRestoreCommand())
 	for _, verb := range []*cobra.Command{
 		e.topicDescribeCommand(), e.topicDeleteCommand(), e.topicReplicasCommand(), e.topicAlterCommand(),
 		e.topicAddPartitionsCommand(), e.topicTrimCommand(),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -135,7 +136,7 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 		}
 		lost = nil
 	}
-	advise := e.undoAdvice(c, tiered)
+	advise := e.undoAdvice(c, tiered, objects.DeletedRecords)
 	if err := send(a.dryRun); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
@@ -53,7 +54,7 @@ func (e *env) topicDelete(c *client, names []string, losses []topics.Loss) error
 			tiered = append(tiered, l.Name)
 		}
 	}
-	advise := e.undoAdvice(c, tiered)
+	advise := e.undoAdvice(c, tiered, objects.DeletedTopic)
 
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
@@ -84,7 +85,7 @@ func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Posit
 		if ok, err := e.confirm("delete from", what, o.yes, false); !ok {
 			return err
 		}
-		advise := e.undoAdvice(c, tiered)
+		advise := e.undoAdvice(c, tiered, objects.DeletedRecords)
 		if err := e.timed(func(ctx context.Context) error { return topics.ApplyTrim(ctx, c.service(), plan) }); err != nil {
 			return err
 		}

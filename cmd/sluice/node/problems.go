@@ -115,6 +115,12 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 			Remedy: `repeat "sluice queue delete", or keep the queue and reset the max.message.bytes of its topic`,
 		})
 	}
+	if topics := withoutCleanup(img); len(topics) > 0 {
+		all = append(all, host.Problem{
+			Kind: "cleanup_suspended", Text: "retention and compaction are suspended, as after a restore", Topics: topics,
+			Remedy: fmt.Sprintf(`check the settings, then run "sluice topic alter TOPIC --unset %s"`, config.CleanupSuspendedKey),
+		})
+	}
 	if topics := withoutBackup(img); n.bucket.store != nil && len(topics) > 0 {
 		all = append(all, host.Problem{
 			Kind: ext.NoBackup, Text: "a restore would lose the records of topics without a backup", Topics: topics,
@@ -128,6 +134,15 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 func closedQueues(img *meta.Image) (topics []string) {
 	for t := range img.Topics() {
 		if t.Config["max.message.bytes"] == "1" && t.Config[config.RetentionPolicyKey] == "acked" {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics
+}
+
+func withoutCleanup(img *meta.Image) (topics []string) {
+	for t := range img.Topics() {
+		if t.Config[config.CleanupSuspendedKey] == "true" && !img.Seeding(t) {
 			topics = append(topics, t.Name)
 		}
 	}

@@ -17,6 +17,9 @@ func (n *Node) replicationProblems() []host.Problem {
 		seen.Add("no_controller", "no controller is reachable (metadata changes fail)")
 	}
 	for t := range img.Topics() {
+		if img.Seeding(t) {
+			continue
+		}
 		minISR := t.Settings(n.config).MinInsync
 		for i := range int32(len(t.Partitions)) {
 			v := n.broker.View(t, i)

@@ -209,7 +209,7 @@ func (n *Node) unled(img *meta.Image, node kafkaproto.NodeID, s *standing) {
 	for t := range img.Topics() {
 		for i := range t.Partitions {
 			part := &t.Partitions[i]
-			if _, here := part.ReplicaOn(node); !here {
+			if _, here := part.ReplicaOn(node); !here || img.Seeding(t) {
 				continue
 			}
 			name := kafkaproto.TopicPartition{Topic: t.Name, Partition: int32(i)}.String()

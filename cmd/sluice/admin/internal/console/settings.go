@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -133,7 +134,12 @@ func (s settingsPages) edit(r *request) (*dialog, error) {
 			c.warning = "The setting " + warning + "."
 		}
 		if strings.Contains(name, "retention") || strings.Contains(name, "cleanup.policy") {
-			c.warning += " Records that the new value does not retain are deleted permanently."
+			if tiered := loss.Tiered(r.ctx, r.client, resource); len(tiered) > 0 {
+				c.warning += " Records that the new value does not retain are deleted."
+				c.adviseUndo(r, tiered[0], objects.DeletedRecords)
+			} else {
+				c.warning += " Records that the new value does not retain are deleted permanently."
+			}
 		}
 		if name == config.AckedGroupsKey && !r.has("inherit") {
 			c.warning += " " + settings.DeprecatedGroups(r.ctx, r.client, r.get("value"))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
@@ -154,6 +155,10 @@ func purgeTopic(r *request) (*dialog, error) {
 		c.warning = "This permanently deletes " + plural(total, "record") + ". Records that arrive after this preview are kept."
 		c.effect, c.done = []block{t}, "Deleted "+plural(total, "record")+"."
 		c.apply = func() error { return topics.ApplyTrim(r.ctx, r.client, shown.Trims) }
+		if topic.Tiered() {
+			c.warning = "This deletes " + plural(total, "record") + ". Records that arrive after this preview are kept."
+			c.adviseUndo(r, topic.Name, objects.DeletedRecords)
+		}
 		return c, err
 	}}, err
 }
@@ -177,6 +182,10 @@ func deleteTopic(r *request) (*dialog, error) {
 			effect:  []block{t}, typed: loss.Name, done: "Deleted topic " + loss.Name + ".", next: "/topics",
 			apply: func() error { return topics.Delete(r.ctx, r.client, loss.Name) },
 		}
+		if loss.Tiered() {
+			c.warning = "This deletes the following, with the offsets that groups have committed there."
+			c.adviseUndo(r, loss.Name, objects.DeletedTopic)
+		}
 		if loss.Warning != "" {
 			c.warning = "This is an internal topic. If you delete it, " + loss.Warning + "."
 		}
@@ -185,4 +194,12 @@ func deleteTopic(r *request) (*dialog, error) {
 		}
 		return c, unchanged(r, c, "topic", state)
 	}}, nil
+}
+
+// adviseUndo adds how to get back the records that a change deletes from a tiered topic.
+func (c *change) adviseUndo(r *request, topic string, mistake objects.Mistake) {
+	advice := objects.DescribeUndoWindow(r.ctx, r.client, topic).Advice(r.now, []string{topic}, mistake)
+	advice = " To get the uploaded records back, " + advice + "."
+	c.warning += advice
+	c.done += advice
 }

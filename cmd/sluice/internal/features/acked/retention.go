@@ -192,7 +192,7 @@ func (r *Retention) deletions(current *round) []deletion {
 		if l := p.Log(); letters[t.Name] && l.Config().Tiering.Enabled && !l.Config().Tiering.CopyDisabled && !l.LowDisk() { // K6
 			target = min(target, l.Remote().End)
 		}
-		if target > log.start && p.Log().Gate().Allows(ruleFor(p)) {
+		if target > log.start && !t.Settings(r.env.Config).CleanupSuspended && p.Log().Gate().Allows(ruleFor(p)) {
 			due = append(due, deletion{p, target})
 		}
 		for _, b := range blockers {

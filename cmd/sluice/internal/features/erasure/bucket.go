@@ -117,12 +117,14 @@ func (p *page) term(partition int32) uint64 {
 	return uint64(replica.LeaderEpoch())
 }
 
-// searchOwnerless covers the objects of deleted and unknown topic ids (E4). Their findings count for partition 0.
+// searchOwnerless covers the objects of deleted and unknown topic ids (E4), and of restored copies (E6).
+// Their findings count for partition 0.
 func (p *page) searchOwnerless(ctx context.Context) error {
 	var objects []object
 	err := p.Objects.List(ctx, "topics/", func(item bucket.Item) error {
 		o, isData := parseObject(item)
-		if isData && p.env.Controller.Image().TopicByID(o.where.Topic) == nil {
+		img := p.env.Controller.Image()
+		if t := img.TopicByID(o.where.Topic); isData && (t == nil || p.isCopy(img, t)) {
 			objects = append(objects, o)
 		}
 		return nil
@@ -136,13 +138,18 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 		purges[purge.Topic] = purge
 	}
 	names := backup.Names{Store: p.Objects, Image: p.env.Controller.Image(), Need: p.Need}
+	p.noteRestores()
 	for _, o := range objects {
+		if p.searchCopy(ctx, o) {
+			continue
+		}
+
 		owner := names.Of(ctx, o.where.Topic, o.Modified)
 		purge, deleted := purges[o.where.Topic]
 		goesSoon := deleted && purge.PurgedMs == 0 // The second pass comes a day later.
 
 		switch {
-		case owner != "" && owner != p.topic.Name:
+		case owner != "" && !p.isRelated(owner) && !p.isRelated(names.Origins(o.where.Topic)...):
 		case p.Administrator:
 			if p.due(ctx, 0, ownerlessStep+o.Key) {
 				p.searchOwnerlessObject(ctx, o, owner, goesSoon)

@@ -140,6 +140,8 @@ func (p *page) compaction(partition int32, place string, passes int64, delay tim
 		f = needsAction(partition, place, "log.cleaner.enable is false")
 	case p.env.Gate.Unconfirmed():
 		f = needsAction(partition, place, "the settings are unconfirmed; run sluice cluster confirm-settings")
+	case p.settings.CleanupSuspended:
+		f = needsAction(partition, place, "compaction is suspended; unset "+config.CleanupSuspendedKey)
 	case p.result.Deadline:
 		f.WithinMs = passes*(p.settings.MaxCompactionLag.Milliseconds()+cleaner.Backoff.Milliseconds()) + delay.Milliseconds()
 	}

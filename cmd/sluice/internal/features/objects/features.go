@@ -44,13 +44,15 @@ func startUploads(env *host.Env) host.Part {
 		Level:    func() feature.Level { return ctl.Image().FeatureLevel() },
 		KeepFrom: func(id kafkaproto.PartitionID) kafkaproto.Offset { return s.Backups.Load().KeepFrom(ctl.Image(), id) },
 		Aged:     func(id kafkaproto.PartitionID) tiering.Aged { return s.Backups.Load().AgedPartition(ctl.Image(), id) },
+		Pinned:   func(id kafkaproto.TopicID) bool { return ctl.Image().RestoreUsing(id) != nil },
 	}
 	if s.guard != nil {
 		o.Random = env.Random
 		s.Ownership.Store(ownership.Start(s.guard, ownership.Options{
 			Clock: env.Clock, Logger: env.Logger.With("component", "ownership"), Random: env.Random, Scheduler: env.Scheduler,
 			Gate: env.Gate, Settings: env.Config.Broker().Remote, Image: ctl.Image, Submit: ctl.Submit, Refresh: ctl.Refresh,
-			Active: func() bool { return ctl.Leadership().Ready },
+			Active:      func() bool { return ctl.Leadership().Ready },
+			DeleteDelay: func() time.Duration { return env.Config.Broker().Remote.DeleteDelay },
 			BackedUp: func(version int64) bool {
 				img := ctl.Image()
 				return !img.Restoring() && img.LastBackup().Version > version
@@ -69,7 +71,7 @@ func startBackups(env *host.Env) host.Part {
 	if owner := s.Ownership.Load(); owner != nil {
 		env.Logger = env.Logger.With("component", "backup")
 		b := backup.New(backup.Options{
-			Env: *env, Bucket: s.guard, Ownership: owner.Status, FenceTime: owner.FenceTime,
+			Env: *env, Bucket: s.guard, Paced: s.Uploader.Load().Store(), Ownership: owner.Status, FenceTime: owner.FenceTime,
 			Claim: func(ctx context.Context) error {
 				_, err := owner.Claim(ctx)
 				return err
@@ -77,6 +79,9 @@ func startBackups(env *host.Env) host.Part {
 		})
 		if s.Backups.Store(b); s.restored.Load() {
 			b.StopSeeding()
+		}
+		if img := s.applied.Load(); img != nil {
+			b.StopTopicSeeding(img)
 		}
 		b.Start()
 	}

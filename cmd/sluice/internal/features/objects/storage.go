@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
@@ -28,6 +29,7 @@ type Storage struct {
 	guard     *ownership.Guard
 	confirmer *tiering.Confirmer
 	restored  atomic.Bool
+	applied   atomic.Pointer[meta.Image] // by StopTopicSeeding
 }
 
 // Attach lets the logs of a store read their objects, and delete uploaded segments that they have found in the cluster's prefix.
@@ -69,6 +71,14 @@ func (s *Storage) StopSeeding() {
 	s.restored.Store(true)
 	if b := s.Backups.Load(); b != nil {
 		b.StopSeeding()
+	}
+}
+
+// StopTopicSeeding is StopSeeding for the topics that an image no longer restores.
+func (s *Storage) StopTopicSeeding(img *meta.Image) {
+	s.applied.Store(img)
+	if b := s.Backups.Load(); b != nil {
+		b.StopTopicSeeding(img)
 	}
 }
 

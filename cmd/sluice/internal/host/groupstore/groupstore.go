@@ -28,6 +28,17 @@ type Position struct {
 
 // Commit stores the offsets of a group without members. With mirrored, the records say that a mirror copied them.
 func Commit(ctx context.Context, groups *group.Service, id string, all []Position, mirrored bool) error {
+	return commit(ctx, id, all, func(req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
+		groups.CommitMirrored(req, mirrored, reply)
+	})
+}
+
+// Add stores offsets in a topic that is being restored. The group may have members.
+func Add(ctx context.Context, groups *group.Service, id string, all []Position) error {
+	return commit(ctx, id, all, groups.CommitRestored)
+}
+
+func commit(ctx context.Context, id string, all []Position, send func(*kmsg.OffsetCommitRequest, func(*kmsg.OffsetCommitResponse))) error {
 	req := &kmsg.OffsetCommitRequest{Version: commitByName, Group: id}
 	for _, p := range all {
 		epoch := kafkaproto.NoEpoch
@@ -38,7 +49,7 @@ func Commit(ctx context.Context, groups *group.Service, id string, all []Positio
 			{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: int32(epoch), Metadata: &p.Metadata},
 		}})
 	}
-	resp, err := Await(ctx, func(reply func(*kmsg.OffsetCommitResponse)) { groups.CommitMirrored(req, mirrored, reply) })
+	resp, err := Await(ctx, func(reply func(*kmsg.OffsetCommitResponse)) { send(req, reply) })
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // retentionKeys are the topic settings that decide which records are deleted.
 var retentionKeys = []string{
 	"cleanup.policy", "retention.ms", "retention.bytes", "min.compaction.lag.ms", "delete.retention.ms",
-	config.RemoteEnableKey, config.RetentionPolicyKey, config.AckedGroupsKey, "retention.acked.delay.ms",
+	config.RemoteEnableKey, config.RetentionPolicyKey, config.AckedGroupsKey, "retention.acked.delay.ms", config.CleanupSuspendedKey,
 }
 
 // isDefault reports whether a broker setting is the default of one of the retentionKeys.
@@ -35,7 +35,14 @@ type stack struct {
 
 func (s stack) layers() *config.Layers { return config.NewLayers(s.static, s.cluster, s.broker) }
 
-func (s stack) inForce() *config.Topic { return s.layers().Topic(s.topic) }
+func (s stack) inForce() *config.Topic {
+	t := s.layers().Topic(s.topic)
+	if t.CleanupSuspended {
+		t.RetentionAge, t.RetentionBytes = -1, -1
+		t.MinCompactionLag, t.AckedDelay = math.MaxInt64, math.MaxInt64
+	}
+	return t
+}
 
 func (s stack) alterTopic(ops []kadm.AlterConfig) stack {
 	old, layers := s.topic, s.layers()

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -27,4 +28,45 @@ func DescribeUndoWindow(ctx context.Context, c *service.Client, topic string) Un
 		return UndoWindow{}
 	}
 	return UndoWindow{Delay: units.Duration(resp.Broker.DeleteDelayMs, time.Millisecond), LastBackupMs: resp.Broker.LastBackupMs}
+}
+
+// Mistake is the way in which a topic loses records.
+type Mistake int
+
+// The mistakes.
+const (
+	DeletedTopic   Mistake = iota
+	DeletedRecords         // by a trim or a setting, so the topic keeps its name
+)
+
+// Advice returns the command that undoes a deletion which begins at some time, and its deadline.
+func (w UndoWindow) Advice(began time.Time, topics []string, mistake Mistake) string {
+	command, each := "sluice topic restore "+topics[0], ""
+	if len(topics) > 1 {
+		command, each = "sluice topic restore TOPIC", " for each"
+	}
+
+	known := w.Delay != 0 && w.LastBackupMs != 0
+	if known {
+		command += " --backup " + BackupTime(w.LastBackupMs)
+	}
+	switch {
+	case mistake == DeletedTopic:
+	case !known:
+		command += " --dry-run"
+	case len(topics) > 1:
+		command += " --as TOPIC-restored"
+	default:
+		command += fmt.Sprintf(" --as %.240s-restored", topics[0])
+	}
+
+	if !known {
+		return fmt.Sprintf("run %q%s within sluice.remote.delete.delay.ms (15 minutes by default)", command, each)
+	}
+	return fmt.Sprintf("run %q%s before %s", command, each, began.Add(w.Delay).UTC().Format(time.RFC3339))
+}
+
+// BackupTime has milliseconds, so that --backup with that time selects the same backup.
+func BackupTime(ms int64) string {
+	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }

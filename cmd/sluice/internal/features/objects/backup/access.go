@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -30,6 +31,45 @@ func (p *permissions) need(op acl.Operation, resource acl.Resource) {
 		op, strings.ToLower(resource.Type.String()), resource.Name)
 }
 
+func (p *permissions) needCreate(topic string) {
+	if !p.authorizer.Permits(p.actor, acl.Create, acl.Cluster()) {
+		p.need(acl.Create, acl.Topic(topic))
+	}
+}
+
+// needTopic checks that the client could create a topic of the backup under a name, and fill it.
+func (p *permissions) needTopic(name string, t *meta.Topic) {
+	p.needCreate(name)
+	p.need(acl.Write, acl.Topic(name))
+	if t.HasAckedRetention() {
+		p.need(acl.Delete, acl.Topic(name))
+	}
+}
+
+// needTopics checks the topics, views and positions of a plan.
+func (pl *plan) needTopics(p *permissions) {
+	for _, t := range pl.topics {
+		p.needTopic(t.Name, pl.old.Topic(t.Name))
+	}
+	for _, v := range pl.views {
+		p.needCreate(v.Name)
+		p.need(acl.Read, acl.Topic(pl.old.Source(v).Name))
+	}
+	for _, g := range pl.groups {
+		p.need(acl.Read, acl.Group(g.id))
+		for _, at := range g.positions {
+			p.need(acl.Read, acl.Topic(pl.old.TopicByID(at.Topic).Name))
+		}
+	}
+}
+
+func (pl *plan) needGroupSettings(p *permissions, id string) {
+	p.need(acl.AlterConfigs, acl.Group(id))
+	if letters := pl.old.GroupConfig(id)[config.DeadLetterTopicKey]; letters != "" {
+		p.need(acl.Write, acl.Topic(letters))
+	}
+}
+
 // authorizeCluster checks the permissions for users, ACLs, quotas, settings and schema ids.
 func authorizeCluster(authorizer *authz.Authorizer, actor audit.Actor) error {
 	p := permissions{authorizer: authorizer, actor: actor}
@@ -44,33 +84,9 @@ func (pl *plan) authorize(authorizer *authz.Authorizer, actor audit.Actor) error
 	if p.denial == nil && pl.old.ACLs().Blocked(actor.Principal.String()) != nil {
 		return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "the backup blocks %q; restore it as another administrator", actor.Principal.String())
 	}
-	create := func(topic string) {
-		if !authorizer.Permits(actor, acl.Create, acl.Cluster()) {
-			p.need(acl.Create, acl.Topic(topic))
-		}
-	}
-	for _, t := range pl.topics {
-		create(t.Name)
-		p.need(acl.Write, acl.Topic(t.Name))
-		if pl.old.Topic(t.Name).HasAckedRetention() {
-			p.need(acl.Delete, acl.Topic(t.Name))
-		}
-	}
-	for _, v := range pl.views {
-		create(v.Name)
-		p.need(acl.Read, acl.Topic(pl.old.Source(v).Name))
-	}
+	pl.needTopics(&p)
 	for id := range pl.old.ConfiguredGroups() {
-		p.need(acl.AlterConfigs, acl.Group(id))
-		if letters := pl.old.GroupConfig(id)[config.DeadLetterTopicKey]; letters != "" {
-			p.need(acl.Write, acl.Topic(letters))
-		}
-	}
-	for _, g := range pl.groups {
-		p.need(acl.Read, acl.Group(g.id))
-		for _, at := range g.positions {
-			p.need(acl.Read, acl.Topic(pl.old.TopicByID(at.Topic).Name))
-		}
+		pl.needGroupSettings(&p, id)
 	}
 	onSubject := func(op acl.Operation, subject string) {
 		p.need(op, rules.Resource(pl.old, subject, func(r acl.Resource) acl.Decision { return authorizer.Decide(actor, op, r) }))

@@ -28,6 +28,7 @@ func agedInterval(settings config.Remote) time.Duration {
 // aged is a summary of the newest backup that is older than the delete delay (R16).
 type aged struct {
 	entry
+	delay         time.Duration // that it is known to be older than
 	imageVersion  int64
 	topicVersions map[kafkaproto.TopicID]int64
 	uploads       uploads
@@ -77,7 +78,7 @@ func (s *Service) agedBackup(img *meta.Image) *aged {
 	if r.due(img) {
 		r.wake(0)
 	}
-	if a := r.found.Load(); a != nil && wrote(img, a.name) {
+	if a := r.found.Load(); a != nil && wrote(img, a.name) && a.delay >= s.o.Config.Broker().Remote.DeleteDelay {
 		return a
 	}
 	return nil
@@ -127,7 +128,7 @@ func (r *agedReader) search(ctx context.Context, img *meta.Image) error {
 
 	own := backups.filter(func(e entry) bool { return wrote(img, e.name) })
 	e, ok := own.writtenBefore(img.LastBackup().Sequence - delay.Milliseconds())
-	if known := r.found.Load(); !ok || (known != nil && known.name == e.name) {
+	if known := r.found.Load(); !ok || (known != nil && known.name == e.name && known.delay >= delay) {
 		return nil
 	}
 
@@ -145,7 +146,7 @@ func (r *agedReader) search(ctx context.Context, img *meta.Image) error {
 	for t := range old.Topics() {
 		versions[t.ID] = t.Version
 	}
-	r.found.Store(&aged{entry: e, imageVersion: old.Version(), topicVersions: versions, uploads: f.uploads})
+	r.found.Store(&aged{entry: e, delay: delay, imageVersion: old.Version(), topicVersions: versions, uploads: f.uploads})
 	return nil
 }
 

@@ -5,10 +5,11 @@
 //	                    takes the steps of a restore    restorer.go, stage.go, cancel.go
 //	                    plans a restore                 plan.go, scan.go, resolve.go, removal.go, positions.go
 //	                    undoes later deletions          earlier.go, join.go, patch.go
+//	                    restores one topic              topic_restorer.go, topic_plan.go, topic_copy.go
 //	group coordinator   reads and writes positions      groups.go
-//	every broker        seeds its replicas              seeder.go
+//	every broker        seeds its replicas              seeder.go, topic_seeders.go
 //	                    reads the aged backup           aged.go
-//	any broker          serves the request              request.go, access.go, list.go
+//	any broker          serves the request              request.go, access.go, list.go, topic_request.go, topic_choice.go
 //
 // The metadata holds the state of a restore, so a new controller continues it and the client may disconnect.
 //
@@ -38,7 +39,12 @@
 //	    objects. The plan lists the offsets that no object has. It reads nothing else, so an erased value stays erased.
 //	R16 The aged backup is one of the cluster's own, and by the sequences it was complete a whole delete delay ago. What
 //	    it shows as deleted has therefore waited for that delay, whichever nodes have restarted since.
+//	R17 A restored topic has a new id and its own copy of each object. Until its restore ends, nothing deletes an object of
+//	    either id or a backup. R3 to R5 and R15 hold for it.
+//	R18 The restore of a topic only adds: it changes no existing topic, object, position or setting.
+//	R19 Each attempt to copy a topic first commits a version, and names its manifests by that. Whatever an earlier attempt
+//	    still writes is garbage to the topic's first leader.
 //
-// A broker runs one loop for the controller's work, one for the aged backup, and a few tasks while it seeds. The
-// simulator writes backups, but runs no restore.
+// A broker runs one loop for the controller's work, one for the restores of topics, one for the aged backup, and a few
+// tasks while it seeds. The simulator writes backups, but runs no restore.
 package backup

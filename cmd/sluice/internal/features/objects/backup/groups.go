@@ -158,13 +158,7 @@ func (s *Service) writeLocalGroups(ctx context.Context, encoded []byte) error {
 		if !img.Restoring() { // the request of a deposed controller must not rewind a group
 			return errors.New("no restore is running")
 		}
-		var all []groupstore.Position
-		for _, p := range g.positions {
-			if t := img.TopicByID(p.Topic); t != nil {
-				tp := kafkaproto.TopicPartition{Topic: t.Name, Partition: p.Partition}
-				all = append(all, groupstore.Position{TopicPartition: tp, Offset: int64(p.offset), Metadata: p.metadata, Doubted: p.epoch == history.Doubted})
-			}
-		}
+		all := namedPositions(img, g)
 		if g.share {
 			err = groupstore.SetStarts(ctx, s.o.Shares, g.id, all)
 		} else {
@@ -178,4 +172,89 @@ func (s *Service) writeLocalGroups(ctx context.Context, encoded []byte) error {
 		}
 		return nil
 	})
+}
+
+// namedPositions leaves out the positions in topics that do not exist.
+func namedPositions(img *meta.Image, g groupState) (all []groupstore.Position) {
+	for _, p := range g.positions {
+		if t := img.TopicByID(p.Topic); t != nil {
+			tp := kafkaproto.TopicPartition{Topic: t.Name, Partition: p.Partition}
+			all = append(all, groupstore.Position{TopicPartition: tp, Offset: int64(p.offset), Metadata: p.metadata, Doubted: p.epoch == history.Doubted})
+		}
+	}
+	return all
+}
+
+// addLocalPositions stores positions in topics that are being restored, and touches no other (R18). It returns the groups
+// that cannot have them, because they are of another type now.
+func (s *Service) addLocalPositions(ctx context.Context, encoded []byte) (skipped []string, err error) {
+	groups, err := readGroups(&kbin.Reader{Src: encoded})
+	if err != nil {
+		return nil, err
+	}
+
+	var mu sync.Mutex
+	err = inParallel(ctx, groupWorkers, groups, func(g groupState) (err error) {
+		img := s.o.Controller.Image()
+		starts := make(map[kafkaproto.PartitionID]kafkaproto.Offset)
+		for _, p := range g.positions {
+			if t := img.TopicByID(p.Topic); t == nil || !img.Seeding(t) { // the request of a deposed controller
+				return errors.New("the topic is not being restored")
+			}
+			starts[p.PartitionID] = p.offset
+		}
+
+		if g.share {
+			err = task.AwaitErr(ctx, func(done func(error)) { s.o.Shares.SetRestored(g.id, starts, done) })
+		} else {
+			err = groupstore.Add(ctx, s.o.Groups, g.id, namedPositions(img, g))
+		}
+		if errors.Is(err, kerr.GroupIDNotFound) {
+			mu.Lock()
+			defer mu.Unlock()
+			skipped = append(skipped, fmt.Sprintf("%.260q", g.id))
+		} else if err != nil {
+			return fmt.Errorf("write the positions of group %.260q: %w", g.id, err)
+		}
+		return nil
+	})
+	return skipped, err
+}
+
+// sendPositions has each group's coordinator store its positions, and returns the groups that those have skipped.
+func (s *Service) sendPositions(ctx context.Context, op operation, groups []groupState) (skipped []string, err error) {
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	if err = s.o.EnsureTopic(meta.ConsumerOffsets); err == nil && slices.ContainsFunc(groups, func(g groupState) bool { return g.share }) {
+		err = s.o.EnsureTopic(meta.ShareGroupState)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	img := s.o.Controller.Image()
+	byBroker := make(map[kafkaproto.NodeID][]groupState)
+	for _, g := range groups {
+		node, _, ok := s.o.Peers.Leader(kafkaproto.PartitionID{Topic: img.Topic(meta.ConsumerOffsets).ID, Partition: shardOf(img, g.id)})
+		if !ok {
+			return nil, errors.New("a group coordinator is not available")
+		}
+		byBroker[node] = append(byBroker[node], g)
+	}
+
+	var mu sync.Mutex
+	err = inParallel(ctx, len(byBroker), slices.Collect(maps.Keys(byBroker)), func(node kafkaproto.NodeID) error {
+		for _, part := range splitGroups(byBroker[node]) {
+			resp, err := s.call(ctx, node, peerRequest{Operation: op, Image: img.Version(), Groups: appendGroups(nil, part)})
+			if err != nil {
+				return err
+			}
+			mu.Lock()
+			skipped = append(skipped, resp.Skipped...)
+			mu.Unlock()
+		}
+		return nil
+	})
+	return sorted(skipped), err
 }

@@ -30,8 +30,13 @@ type Names struct {
 	unread []bucket.Item
 	reads  int
 	known  map[kafkaproto.TopicID]string
-	err    error
+	// origins are those of the restored topics.
+	origins map[kafkaproto.TopicID][]string
+	err     error
 }
+
+// Origins returns the names of the topics of which an id is a restored copy. Call Of first.
+func (n *Names) Origins(id kafkaproto.TopicID) []string { return n.origins[id] }
 
 // Err returns the first reason why Of may have missed a name that a backup has.
 func (n *Names) Err() error { return n.err }
@@ -40,6 +45,7 @@ func (n *Names) Err() error { return n.err }
 func (n *Names) Of(ctx context.Context, id kafkaproto.TopicID, uploaded time.Time) string {
 	if n.known == nil {
 		n.known = make(map[kafkaproto.TopicID]string)
+		n.origins = make(map[kafkaproto.TopicID][]string)
 		n.err = n.Store.List(ctx, keyPrefix, func(item bucket.Item) error {
 			if _, ok := parseKey(item.Key); ok {
 				n.unread = append(n.unread, item)
@@ -103,6 +109,9 @@ func (n *Names) read(ctx context.Context, item bucket.Item) error {
 
 	for topic := range img.Topics() {
 		n.known[topic.ID] = topic.Name
+		if r := img.TopicRestore(topic.Name); r != nil {
+			n.origins[topic.ID] = r.Origins
+		}
 	}
 	return nil
 }

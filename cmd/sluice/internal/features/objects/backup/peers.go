@@ -24,6 +24,10 @@ const (
 	discardSeeds   operation = "discard-seeds"
 	readProgress   operation = "read-progress"
 	releaseStarts  operation = "release-starts"
+
+	// These need feature level 12.
+	addPositions       operation = "add-positions"
+	reportTopicSeeding operation = "report-topic-seeding"
 )
 
 // peerRequest is work that the controller gives to one broker.
@@ -33,6 +37,7 @@ type peerRequest struct {
 	Image  int64      `json:"image"`
 	Groups []byte     `json:"groups,omitempty"`
 	Starts []progress `json:"starts,omitempty"`
+	Topic  string     `json:"topic,omitempty"`
 }
 
 type peerResponse struct {
@@ -43,6 +48,8 @@ type peerResponse struct {
 	// Defaults are the broker's values of removalSettings.
 	Defaults map[string]string `json:"defaults,omitempty"`
 	Progress []progress        `json:"progress,omitempty"`
+	// Skipped are the groups that could not get their positions.
+	Skipped []string `json:"skipped,omitempty"`
 	// Unseeded counts the broker's replicas that are not seeded yet.
 	Unseeded int    `json:"unseeded,omitempty"`
 	Problem  string `json:"problem,omitempty"`
@@ -83,6 +90,10 @@ func (s *Service) respond(ctx context.Context, _ kafkaproto.NodeID, req peerRequ
 		err = s.seeder.discard()
 	case reportSeeding:
 		resp.Unseeded, err = s.seeder.status()
+	case addPositions:
+		resp.Skipped, err = s.addLocalPositions(ctx, req.Groups)
+	case reportTopicSeeding:
+		resp.Unseeded, err = s.topicSeeders.status(s.o.Controller.Image().Topic(req.Topic))
 	default:
 		err = fmt.Errorf("unknown operation %.40q", req.Operation)
 	}

@@ -34,6 +34,16 @@ type source struct {
 	drill bool
 	// chosen is true if the operator has named the backup.
 	chosen bool
+	// ofTopic is true if the cluster restores one topic from its own backup.
+	ofTopic bool
+}
+
+// skipAdvice says how an operator gives up a topic that cannot be restored.
+func (src *source) skipAdvice(topic string) string {
+	if src.ofTopic {
+		return "choose another backup"
+	}
+	return "pass --exclude-topic " + topic
 }
 
 // openSource reads a backup, and the first readable one of the candidates for its positions.
@@ -205,14 +215,20 @@ type planner struct {
 	brokerDefaults []map[string]string
 }
 
-func makePlan(src *source, found contents, target *meta.Image, static *config.Static, exclude []string) (*plan, error) {
-	settings := make(map[string]string)
-	maps.Copy(settings, src.old.BrokerConfig(""))
-	maps.Copy(settings, target.BrokerConfig(""))
+// newPlanner takes the cluster-wide settings that apply after the restore.
+func newPlanner(src *source, target *meta.Image, static *config.Static, settings map[string]string) *planner {
 	p := &planner{plan: plan{source: src, replaced: make(map[bucket.Partition]*stored)}, target: target, layers: config.NewLayers(static, settings, nil)}
 	for _, n := range target.Brokers() {
 		p.brokerDefaults = append(p.brokerDefaults, removalDefaults(static, target, settings, n.ID))
 	}
+	return p
+}
+
+func makePlan(src *source, found contents, target *meta.Image, static *config.Static, exclude []string) (*plan, error) {
+	settings := make(map[string]string)
+	maps.Copy(settings, src.old.BrokerConfig(""))
+	maps.Copy(settings, target.BrokerConfig(""))
+	p := newPlanner(src, target, static, settings)
 	for t := range src.old.Topics() {
 		switch {
 		case slices.Contains(exclude, t.Name) || slices.Contains(exclude, src.old.Source(t).Name):
@@ -225,19 +241,23 @@ func makePlan(src *source, found contents, target *meta.Image, static *config.St
 			}
 		}
 	}
-	p.checkUploads(found, exclude)
+	p.checkUploads(found, func(t *meta.Topic) bool { return !slices.Contains(exclude, t.Name) })
 	if src.chosen {
 		p.noteDeleted(found)
 	}
 	p.noteUnknown(found)
-	var clamped []string
-	p.groups, clamped = restoredPositions(src, found, p.topics, p.views)
-	for _, id := range clamped {
-		p.notes.change("groups with positions outside the restored offsets, which move to the nearest one", fmt.Sprintf("%.260q", id))
-	}
+	p.addPositions(found)
 	p.noteCollisions(static)
 	p.summarize()
 	return &p.plan, nil
+}
+
+func (p *planner) addPositions(found contents) {
+	var clamped []string
+	p.groups, clamped = restoredPositions(p.source, found, p.topics, p.views)
+	for _, id := range clamped {
+		p.notes.change("groups with positions outside the restored offsets, which move to the nearest one", fmt.Sprintf("%.260q", id))
+	}
 }
 
 // noteUnknown lists the topics in the bucket that the backup lacks.
@@ -247,7 +267,8 @@ func (p *planner) noteUnknown(found contents) {
 		for _, s := range partitions {
 			if p.old.TopicByID(id) == nil {
 				named := p.latest != nil && p.latest.old.TopicByID(id) != nil // unlike the times, that holds with any clock
-				later[id.String()] = later[id.String()] || named || s.writtenMs >= p.timeMs || len(s.manifests) == 0 && s.modifiedMs >= p.timeMs
+				copying := p.old.RestoreUsing(id) != nil                      // without a manifest, no client has written to it
+				later[id.String()] = later[id.String()] || named || s.writtenMs >= p.timeMs || (len(s.manifests) == 0 && s.modifiedMs >= p.timeMs && !copying)
 			}
 		}
 	}
@@ -307,7 +328,7 @@ func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, erro
 	tp := kafkaproto.TopicPartition{Topic: t.Name, Partition: index}
 	before := max(s.term, uint64(max(p.epoch, 0)))
 	if before > math.MaxInt32-2*salvage.TermGap {
-		return meta.Seed{}, blockedf("the leader epochs of %s are exhausted; pass --exclude-topic %s", tp, t.Name)
+		return meta.Seed{}, blockedf("the leader epochs of %s are exhausted; %s", tp, p.skipAdvice(t.Name))
 	}
 	seed := meta.Seed{Term: before + salvage.TermGap, Start: s.pointer.End, End: s.pointer.End}
 	if s.loss != "" {
@@ -347,7 +368,7 @@ func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, erro
 	case passed:
 		return seed, nil
 	case s.missing > 0 && download:
-		return seed, blockedf("the bucket lacks %s of %s; put them back, or pass --exclude-topic %s", wording.Count(int64(s.missing), "object"), tp, t.Name)
+		return seed, blockedf("the bucket lacks %s of %s; put them back, or %s", wording.Count(int64(s.missing), "object"), tp, p.skipAdvice(t.Name))
 	case download:
 		p.status.Counts.DownloadBytes += s.pointer.Bytes
 	}
@@ -394,16 +415,22 @@ func (p *planner) noteCollisions(static *config.Static) {
 }
 
 func (p *planner) summarize() {
+	p.summarizeTopics()
+	s := &p.status
+	s.Counts.ACLs = p.old.ACLs().Len()
+	s.Counts.Schemas, _, _ = p.old.Schemas().Size()
+	s.Lost = append(s.Lost, p.omitted...)
+}
+
+func (p *planner) summarizeTopics() {
 	s := &p.status
 	s.Backup = restore.Backup{Sequence: p.sequence, TimeMs: p.timeMs}
 	s.Positions = restore.Backup{Sequence: p.earlier.sequence, TimeMs: cmp.Or(p.earlier.positionsMs, p.earlier.timeMs)}
 	s.Cluster, s.Counts.Topics, s.Counts.Views, s.Counts.Groups = p.old.ClusterID(), len(p.topics), len(p.views), len(p.plan.groups)
-	s.Counts.ACLs = p.old.ACLs().Len()
-	s.Counts.Schemas, _, _ = p.old.Schemas().Size()
 	for _, t := range p.topics {
 		s.Counts.Partitions += len(t.Seeds)
 	}
-	s.Lost = slices.Concat(p.losses.lines(), p.notes.lost.lines(), p.omitted)
+	s.Lost = slices.Concat(p.losses.lines(), p.notes.lost.lines())
 	s.Changed = p.notes.changed.lines()
 }
 

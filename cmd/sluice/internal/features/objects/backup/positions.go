@@ -74,8 +74,11 @@ func restoredPositions(src *source, found contents, topics []meta.RestoredTopic,
 	return groups, clamped
 }
 
-// seededEpochs reads the leader epochs of the restored partitions in which a position has one.
-func (s *Service) seededEpochs(ctx context.Context, src *source, topics []meta.RestoredTopic) (contents, error) {
+// seededEpochs reads the leader epochs of the restored partitions in which a position has one. storedAs returns the id
+// under which the bucket has the seeds of a topic of the backup.
+func (s *Service) seededEpochs(
+	ctx context.Context, src *source, topics []meta.RestoredTopic, storedAs func(kafkaproto.TopicID) kafkaproto.TopicID,
+) (contents, error) {
 	proved := make(map[kafkaproto.PartitionID]bool)
 	for _, g := range slices.Concat(src.groups, src.earlier.groups) {
 		for _, p := range g.positions {
@@ -96,7 +99,7 @@ func (s *Service) seededEpochs(ctx context.Context, src *source, topics []meta.R
 		}
 	}
 	return found, inParallel(ctx, manifestWorkers, tasks, func(p bucket.Partition) error {
-		m, _, err := s.readManifest(ctx, p, found[p.Topic][p.Index].newest)
+		m, _, err := s.readManifest(ctx, bucket.Partition{Topic: storedAs(p.Topic), Index: p.Index}, found[p.Topic][p.Index].newest)
 		if err == nil {
 			found[p.Topic][p.Index].epochs = m.Epochs
 		}

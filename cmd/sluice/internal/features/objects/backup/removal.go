@@ -80,7 +80,11 @@ func (p *planner) keepDefaults(t *meta.Topic, settings map[string]string) {
 		differs := now != was || slices.ContainsFunc(p.brokerDefaults, func(d map[string]string) bool { return d[key] != was })
 		if known && !overridden && inherits(t, key) && (differs || dedicated) {
 			settings[key] = was
-			p.notes.change(fmt.Sprintf("topics that get %s=%.80s, the old cluster's default", key, was), t.Name)
+			origin := "the old cluster's default"
+			if p.ofTopic {
+				origin = "the default at the time of the backup"
+			}
+			p.notes.change(fmt.Sprintf("topics that get %s=%.80s, %s", key, was, origin), t.Name)
 		}
 	}
 }

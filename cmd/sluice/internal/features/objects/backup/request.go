@@ -19,6 +19,8 @@ import (
 
 const planAttempts = 3
 
+var clusterActions = []restore.Action{restore.Plan, restore.Start, restore.Describe, restore.Cancel, restore.List, restore.Find}
+
 // IsAuthor reports whether a client started the restore. It may follow the restore whatever ACLs that brings back.
 func IsAuthor(img *meta.Image, actor audit.Actor) bool {
 	r := img.Restore()
@@ -29,7 +31,9 @@ func IsAuthor(img *meta.Image, actor audit.Actor) bool {
 // reports that the broker has no object storage.
 func (s *Service) Handle(actor audit.Actor, req *restore.Request) (restore.Report, error) {
 	switch {
-	case !slices.Contains([]restore.Action{restore.Plan, restore.Start, restore.Describe, restore.Cancel, restore.List, restore.Find}, req.Action):
+	case req.Action.ForTopic() && s == nil:
+		return restore.Report{}, blockedf("this cluster has no object storage, so it has no backup of a topic; see %s", config.RemoteURLKey)
+	case !req.Action.ForTopic() && !slices.Contains(clusterActions, req.Action):
 		return restore.Report{}, kafkaproto.Faultf(kerr.InvalidRequest, "unknown action %.40q", req.Action)
 	case s == nil:
 		return restore.Report{}, blockedf("this cluster has no object storage; start its brokers with the old cluster's %s", config.RemoteURLKey)
@@ -49,6 +53,8 @@ func (s *Service) handle(ctx context.Context, actor audit.Actor, req *restore.Re
 	}
 	r := img.Restore()
 	switch {
+	case req.Action.ForTopic():
+		return s.handleTopic(ctx, img, actor, req)
 	case req.Action == restore.Cancel:
 		return s.cancelRestore(ctx, img, actor)
 	case req.Action == restore.List || req.Action == restore.Find:
@@ -177,7 +183,7 @@ func (s *Service) change(ctx context.Context, c meta.ChangeRestore) (restore.Rep
 	return s.report(s.o.Controller.Image()), nil
 }
 
-func (s *Service) submitChange(ctx context.Context, c meta.ChangeRestore) error {
+func (s *Service) submitChange(ctx context.Context, c meta.Command) error {
 	err := s.submit(ctx, c)
 	if kafkaproto.Code(err) == kerr.InvalidUpdateVersion.Code { // the client repeats the request
 		return kafkaproto.Faultf(kerr.RequestTimedOut, "the restore has changed meanwhile")
@@ -192,15 +198,19 @@ func (s *Service) report(img *meta.Image) restore.Report {
 	}
 	for restored := range img.RestoredTopics() {
 		report.Partitions = append(report.Partitions, partitionsOf(restored)...)
-		if t := img.Topic(restored.Name); t != nil {
-			for n := range t.Partitions {
-				if _, _, ok := s.o.Peers.Leader(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); !ok {
-					report.Leaderless++
-				}
-			}
-		}
+		report.Leaderless += s.leaderless(img.Topic(restored.Name))
 	}
 	return report
+}
+
+// leaderless counts the partitions of a topic that have no leader. The topic may be nil.
+func (s *Service) leaderless(t *meta.Topic) (count int) {
+	for n := 0; t != nil && n < len(t.Partitions); n++ {
+		if _, _, ok := s.o.Peers.Leader(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); !ok {
+			count++
+		}
+	}
+	return count
 }
 
 func sorted(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }

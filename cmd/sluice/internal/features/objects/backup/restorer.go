@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -269,19 +268,9 @@ func (r *restorer) seed(ctx context.Context, img *meta.Image, state meta.Restore
 		}
 		r.positionsWritten = true
 	}
-	seeded, left := make(map[kafkaproto.NodeID]bool), 0
-	for _, n := range img.Nodes() {
-		if replicas, _ := img.ReplicasOn(n.ID); replicas == 0 || !r.s.o.Peers.Alive(n.ID) {
-			continue
-		}
-		resp, failure := r.s.call(ctx, n.ID, peerRequest{Operation: reportSeeding, Image: img.Version()})
-		seeded[n.ID], left = failure == nil && resp.Unseeded == 0, left+resp.Unseeded
-		if err == nil || isBlocked(failure) {
-			err = failure
-		}
-	}
-	if err != nil || left > 0 {
-		return wording.Count(int64(left), "replica") + " left to seed", err
+	seeded, progress, err := r.s.pollSeeders(ctx, img, peerRequest{Operation: reportSeeding, Image: img.Version()})
+	if progress != "" {
+		return progress, err
 	}
 	if err := checkMajorities(img, seeded); err != nil {
 		return "waiting for brokers", err
@@ -301,6 +290,25 @@ func (r *restorer) seed(ctx context.Context, img *meta.Image, state meta.Restore
 	return "", r.enter(ctx, state, restore.Done, meta.ChangeRestore{})
 }
 
+// pollSeeders returns the brokers that have seeded their replicas. The progress is empty if that is all live ones.
+func (s *Service) pollSeeders(ctx context.Context, img *meta.Image, req peerRequest) (seeded map[kafkaproto.NodeID]bool, progress string, err error) {
+	seeded, left := make(map[kafkaproto.NodeID]bool), 0
+	for _, n := range img.Nodes() {
+		if replicas, _ := img.ReplicasOn(n.ID); replicas == 0 || !s.o.Peers.Alive(n.ID) {
+			continue
+		}
+		resp, failure := s.call(ctx, n.ID, req)
+		seeded[n.ID], left = failure == nil && resp.Unseeded == 0, left+resp.Unseeded
+		if err == nil || isBlocked(failure) {
+			err = failure
+		}
+	}
+	if err != nil || left > 0 {
+		progress = wording.Count(int64(left), "replica") + " left to seed"
+	}
+	return seeded, progress, err
+}
+
 // needsSeed reports whether a replica is one of those with which its partition was created.
 func needsSeed(p meta.Partition, r meta.Replica) bool { return r.ID <= p.First && !r.Lost }
 
@@ -310,16 +318,23 @@ func checkMajorities(img *meta.Image, seeded map[kafkaproto.NodeID]bool) error {
 		if t == nil {
 			return blockedf("topic %s was not created; cancel the restore, and start another", restored.Name)
 		}
-		for n, p := range t.Partitions {
-			have := uint64(0)
-			for _, r := range p.Replicas {
-				if needsSeed(p, r) && seeded[r.Node] {
-					have++
-				}
+		if err := checkMajority(t, seeded); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkMajority(t *meta.Topic, seeded map[kafkaproto.NodeID]bool) error {
+	for n, p := range t.Partitions {
+		have := uint64(0)
+		for _, r := range p.Replicas {
+			if needsSeed(p, r) && seeded[r.Node] {
+				have++
 			}
-			if 2*have <= p.First {
-				return fmt.Errorf("partition %d of topic %s needs a majority of the brokers %v; start those that are down", n, t.Name, p.Nodes())
-			}
+		}
+		if 2*have <= p.First {
+			return fmt.Errorf("partition %d of topic %s needs a majority of the brokers %v; start those that are down", n, t.Name, p.Nodes())
 		}
 	}
 	return nil
@@ -336,35 +351,11 @@ func (r *restorer) writePositions(ctx context.Context, state meta.Restore) error
 	for t := range img.RestoredTopics() {
 		topics = append(topics, *t)
 	}
-	found, err := s.seededEpochs(ctx, src, topics)
+	found, err := s.seededEpochs(ctx, src, topics, func(id kafkaproto.TopicID) kafkaproto.TopicID { return id })
 	if err != nil {
 		return err
 	}
 	groups, _ := restoredPositions(src, found, topics, slices.DeleteFunc(slices.Collect(img.Topics()), func(t *meta.Topic) bool { return !t.IsView() }))
-	if len(groups) == 0 {
-		return nil
-	}
-	if err = s.o.EnsureTopic(meta.ConsumerOffsets); err == nil && slices.ContainsFunc(groups, func(g groupState) bool { return g.share }) {
-		err = s.o.EnsureTopic(meta.ShareGroupState)
-	}
-	if err != nil {
-		return err
-	}
-	img = s.o.Controller.Image()
-	byBroker := make(map[kafkaproto.NodeID][]groupState)
-	for _, g := range groups {
-		node, _, ok := s.o.Peers.Leader(kafkaproto.PartitionID{Topic: img.Topic(meta.ConsumerOffsets).ID, Partition: shardOf(img, g.id)})
-		if !ok {
-			return errors.New("a group coordinator is not available")
-		}
-		byBroker[node] = append(byBroker[node], g)
-	}
-	return inParallel(ctx, len(byBroker), slices.Collect(maps.Keys(byBroker)), func(node kafkaproto.NodeID) error {
-		for _, part := range splitGroups(byBroker[node]) {
-			if _, err := s.call(ctx, node, peerRequest{Operation: writePositions, Image: img.Version(), Groups: appendGroups(nil, part)}); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	_, err = s.sendPositions(ctx, writePositions, groups)
+	return err
 }

@@ -52,13 +52,25 @@ func (d *seeder) start(img *meta.Image) {
 	}
 	var replicas []replica
 	for restored := range img.RestoredTopics() {
-		t := img.Topic(restored.Name)
-		for n := 0; t != nil && n < min(len(t.Partitions), len(restored.Seeds)); n++ {
-			if r, here := t.Partitions[n].ReplicaOn(d.s.o.Controller.NodeID()); here && needsSeed(t.Partitions[n], r) {
-				replicas = append(replicas, replica{t, int32(n), r.ID, restored.Seeds[n]})
-			}
+		if t := img.Topic(restored.Name); t != nil {
+			replicas = append(replicas, d.replicasOf(t, restored.Seeds)...)
 		}
 	}
+	d.begin(replicas)
+}
+
+// replicasOf returns this broker's replicas of a topic that need a seed.
+func (d *seeder) replicasOf(t *meta.Topic, seeds []meta.Seed) (replicas []replica) {
+	for n := range min(len(t.Partitions), len(seeds)) {
+		if r, here := t.Partitions[n].ReplicaOn(d.s.o.Controller.NodeID()); here && needsSeed(t.Partitions[n], r) {
+			replicas = append(replicas, replica{topic: t, index: int32(n), id: r.ID, seed: seeds[n]})
+		}
+	}
+	return replicas
+}
+
+// begin needs the lock.
+func (d *seeder) begin(replicas []replica) {
 	d.tasks, d.unseeded = task.NewGroup(d.s.o.Clock, d.s.o.Scheduler), len(replicas)
 	d.tasks.Go(func(ctx context.Context) { d.run(ctx, replicas) })
 }
@@ -141,6 +153,9 @@ func (d *seeder) seed(ctx context.Context, r replica) error {
 	seed.Scan = func(object bucket.Object, visit func(batch.Batch) error) error { return d.scan(ctx, in, object, visit) }
 	if err == nil {
 		err = l.Seed(seed)
+	}
+	if unreadable(err) && !o.Controller.Image().Restoring() {
+		return blockedf("%s: %v; repair that, or cancel the restore", tp, err)
 	}
 	if unreadable(err) {
 		return blockedf("%s: %v; repair that, or cancel the restore and repeat it with --exclude-topic %s", tp, err, tp.Topic)

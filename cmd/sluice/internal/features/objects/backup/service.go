@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/task"
@@ -38,6 +40,8 @@ type Bucket interface {
 type Options struct {
 	host.Env
 	Bucket Bucket
+	// Paced is the same store within the broker's rate limit for uploads. It ends stalled requests.
+	Paced bucket.Store
 	// Claim takes over the prefix. Bucket.Owned becomes true once the previous owner can no longer write.
 	Claim func(context.Context) error
 	// FenceTime is how long that takes.
@@ -61,6 +65,11 @@ type Service struct {
 	planning sync.Mutex
 	failure  atomic.Pointer[failure] // nil if the last backup succeeded
 
+	// planningTopic is like planning. The restore of a topic has a deadline, so it does not wait for a list of backups.
+	planningTopic chan struct{}
+	topicRestorer topicRestorer
+	topicSeeders  topicSeeders
+
 	// Only step uses these.
 	writer   *writer
 	restorer *restorer
@@ -72,15 +81,24 @@ type failure struct {
 	since time.Duration
 }
 
-// New returns a Service that is idle until Start. It stops with the tasks of its Env, after StopSeeding.
+// New returns a Service that is idle until Start. It stops with the tasks of its Env, after Close.
 func New(o Options) *Service {
-	s := &Service{o: o}
+	s := &Service{o: o, planningTopic: make(chan struct{}, 1)}
 	s.seeder, s.writer, s.restorer = &seeder{s: s}, &writer{s: s}, &restorer{s: s}
 	s.wake = o.Tasks.Loop(s.step)
 	s.aged.s = s
 	s.aged.searchAt.Store(int64(o.Clock.Steady()))
 	s.aged.wake = o.Tasks.Loop(s.aged.step)
+	s.topicSeeders = topicSeeders{s: s, byID: make(map[kafkaproto.TopicID]*seeder)}
+	s.topicRestorer = topicRestorer{s: s, jobs: make(map[kafkaproto.TopicID]*topicJob)}
+	s.topicRestorer.wake = o.Tasks.Loop(s.topicRestorer.step)
 	return s
+}
+
+// Close ends all seeding permanently.
+func (s *Service) Close() {
+	s.StopSeeding()
+	s.topicSeeders.stop(math.MaxInt64, func(kafkaproto.TopicID) bool { return true })
 }
 
 // Start starts the service, and subscribes it to the metadata.
@@ -115,6 +133,8 @@ func (s *Service) Failure() (text string, since time.Duration) {
 
 func (s *Service) imageChanged(old, img *meta.Image) {
 	s.seeder.start(img)
+	s.topicSeeders.start(img)
+	s.topicRestorer.imageChanged(old, img)
 	s.released.imageChanged(old, img)
 	if seen := s.sighting.Load(); seen == nil || seen.backup != img.LastBackup() {
 		s.sighting.Store(&sighting{backup: img.LastBackup(), at: s.o.Clock.Steady()})

@@ -79,20 +79,8 @@ func (s *Service) stage(ctx context.Context, p *plan) error {
 func (s *Service) stageOne(ctx context.Context, found *stored, seed *meta.Seed) error {
 	last := bucket.Name{Term: seed.Term - 1, Counter: firstRewritten}
 	name := func() bucket.Name { last.Counter++; return last }
-	m, err := writePatches(ctx, s.watched(), found.replacement, found.patches, name)
-	if err == nil {
-		m, err = remote.AbortSplit(ctx, s.watched(), m, name)
-	}
+	m, err := s.finishManifest(ctx, found.replacement, found.patches, name)
 	if err != nil {
-		return err
-	}
-	for n, o := range m.Objects {
-		if o.IsGap() {
-			m.Objects[n].Name = name()
-		}
-	}
-	m.Name = name()
-	if err := m.Validate(); err != nil {
 		return err
 	}
 	data, crc := bucket.EncodeManifest(m)
@@ -102,6 +90,25 @@ func (s *Service) stageOne(ctx context.Context, found *stored, seed *meta.Seed) 
 	}
 	seed.Manifest, seed.CRC = m.Name.String(), crc
 	return nil
+}
+
+// finishManifest writes the objects that a planned manifest lacks, and returns a named copy from which a log can continue.
+func (s *Service) finishManifest(ctx context.Context, planned *bucket.Manifest, patches []patch, name func() bucket.Name) (*bucket.Manifest, error) {
+	m, err := writePatches(ctx, s.watched(), planned, patches, name)
+	if err == nil {
+		m, err = remote.AbortSplit(ctx, s.watched(), m, name)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	for n, o := range m.Objects {
+		if o.IsGap() {
+			m.Objects[n].Name = name()
+		}
+	}
+	m.Name = name()
+	return m, m.Validate()
 }
 
 // readStaged returns a staged manifest, and the name of the newest one at the time of the plan.

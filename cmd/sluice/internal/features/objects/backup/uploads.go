@@ -188,11 +188,11 @@ func (u upload) passed(t *meta.Topic, s *stored) bool {
 }
 
 // checkUploads adds a loss for each restored partition of which the bucket has less than the newest backup states.
-func (p *planner) checkUploads(found contents, exclude []string) {
+func (p *planner) checkUploads(found contents, restored func(*meta.Topic) bool) {
 	all := p.stated()
 	for _, id := range all.sorted() {
 		t, s := p.old.TopicByID(id.Topic), cmp.Or(found[id.Topic][id.Partition], new(stored))
-		if loss := all[id].lacking(s); t != nil && !slices.Contains(exclude, t.Name) && loss != "" && s.loss == "" {
+		if loss := all[id].lacking(s); t != nil && restored(t) && loss != "" && s.loss == "" {
 			p.losses.add("uploaded records", fmt.Sprintf("%s (%s)", kafkaproto.TopicPartition{Topic: t.Name, Partition: id.Partition}, loss))
 		}
 	}

@@ -236,6 +236,9 @@ func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
 	defer cancel()
 	settings := w.s.o.Config.Broker().Remote
 	expired := own.expired(img.LastBackup().Series, inherited, keepFor(settings.DeleteDelay, settings.UploadInterval))
+	if len(img.RunningTopicRestores()) > 0 { // They read their backups until they are done.
+		return
+	}
 	for _, e := range expired[:min(len(expired), maxExpired)] {
 		err := w.s.o.Gate.Pass(e.key(), why, func() error { return w.s.o.Bucket.Delete(ctx, e.key()) })
 		w.s.o.Jobs.Report(jobs.Job{Name: "backup_expiration", Item: e.key()}, err)

@@ -55,7 +55,7 @@ func (p *purger) round(ctx context.Context) time.Duration {
 	for _, purge := range p.due() {
 		deleted, err := p.purge(ctx, purge)
 		switch {
-		case errors.Is(err, errTooRecent):
+		case errors.Is(err, errTooRecent) || errors.Is(err, errPinned):
 		case err == nil && deleted > 0 && purge.PurgedMs == 0:
 			p.o.Logger.Info("purged the objects of a deleted topic", "topic_id", purge.Topic.String(), "objects", deleted)
 			c.Purged = append(c.Purged, purge.Topic)
@@ -83,6 +83,9 @@ func (p *purger) round(ctx context.Context) time.Duration {
 // errTooRecent postpones a purge.
 var errTooRecent = errors.New("the topic may have been created after the aged backup")
 
+// errPinned postpones a purge until a restore has copied the objects.
+var errPinned = errors.New("the topic is being restored")
+
 // duePurge is a purge whose delay has passed.
 type duePurge struct {
 	meta.Purge
@@ -93,6 +96,11 @@ type duePurge struct {
 // due returns the purges to run now. Without the lease there are none: a listing of the wrong bucket would finish them.
 func (p *purger) due() (due []duePurge) {
 	now, seen := p.o.Clock.Steady(), make(map[kafkaproto.TopicID]time.Duration)
+	delay := p.o.Settings.DeleteDelay
+	if p.o.DeleteDelay != nil {
+		delay = p.o.DeleteDelay()
+	}
+
 	for purge := range p.o.Image().Purges() {
 		if !p.o.BackedUp(purge.Version) {
 			continue
@@ -106,7 +114,7 @@ func (p *purger) due() (due []duePurge) {
 		sinceFirstPass := time.UnixMilli(clock.Stamp(p.o.Clock)).Sub(time.UnixMilli(purge.PurgedMs)).Abs()
 		switch {
 		case len(due) == purgeBatch || !p.guard.Owned() || sinceFirstPass < secondPassAfter:
-		case purge.PurgedMs != 0 || now >= since+p.o.Settings.DeleteDelay:
+		case purge.PurgedMs != 0 || now >= since+delay:
 			due = append(due, duePurge{Purge: purge})
 		case p.o.Aged != nil:
 			if at, ok := p.o.Aged(purge); ok && !at.IsZero() {
@@ -135,6 +143,9 @@ func (p *purger) purge(ctx context.Context, due duePurge) (deleted int, refusal 
 			key := item.Key
 			if p.o.Image().TopicByID(topic) != nil { // a restore has created it again
 				return 0, nil
+			}
+			if p.o.Image().RestoreUsing(topic) != nil {
+				return deleted, errPinned
 			}
 			ctx, done := task.WithTimeout(ctx, p.o.Clock, requestTimeout)
 			err := p.o.Gate.Pass(key, gate.Command("DeleteTopics"), func() error { return p.guard.Delete(ctx, key) })

@@ -35,7 +35,7 @@ const (
 	readBackAfter = 20 * time.Millisecond
 )
 
-// Options are the surroundings of a Service. Only Random, Scheduler, Refresh and Aged may be nil.
+// Options are the surroundings of a Service. Only Random, Scheduler, Refresh, Aged and DeleteDelay may be nil.
 type Options struct {
 	Settings  config.Remote
 	Clock     clock.Clock
@@ -54,6 +54,8 @@ type Options struct {
 	BackedUp func(version int64) bool
 	// Aged reports whether a backup without the topic is older than the delete delay, and returns the store's time of it.
 	Aged func(meta.Purge) (written time.Time, ok bool)
+	// DeleteDelay returns the current value, which replaces that of Settings.
+	DeleteDelay func() time.Duration
 }
 
 // Service keeps the lease of a Guard, and purges deleted topics.

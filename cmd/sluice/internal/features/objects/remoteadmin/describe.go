@@ -54,7 +54,7 @@ func Start(o Options) *Service {
 // Close implements host.Part.
 func (s *Service) Close() {
 	if s.Backups != nil {
-		s.Backups.StopSeeding()
+		s.Backups.Close()
 	}
 }
 

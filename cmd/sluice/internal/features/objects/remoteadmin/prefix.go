@@ -72,11 +72,15 @@ func (s *Service) verifyPrefix(ctx context.Context) (v remotestorage.Verified, e
 	for _, id := range slices.Sorted(maps.Keys(strays)) {
 		if _, deleted := purges[id]; deleted {
 			v.Deleted = append(v.Deleted, id)
-		} else if topics[id] == nil {
+		} else if topics[id] == nil && !isRestoring(img, id) {
 			v.Unknown = append(v.Unknown, id)
 		}
 	}
 	return v, err
+}
+
+func isRestoring(img *meta.Image, topicID string) bool {
+	return slices.ContainsFunc(img.RunningTopicRestores(), func(r *meta.TopicRestore) bool { return r.ID.String() == topicID })
 }
 
 // countLate applies every marker in a folder, because only a partition's replicas know its term. t may be nil.
@@ -156,7 +160,7 @@ func (s *Service) pruneTopic(ctx context.Context, req *remotestorage.Request) (v
 	}
 
 	for _, key := range doomed {
-		if s.Controller.Image().Restoring() {
+		if img := s.Controller.Image(); img.Restoring() || img.RestoreUsing(id) != nil {
 			return v, errRestoring
 		}
 		if err := s.Gate.Pass(key, gate.Command("sluice remote prune"), func() error { return s.Uploader.Store().Delete(ctx, key) }); err != nil {
@@ -189,7 +193,7 @@ func (s *Service) checkUnused(ctx context.Context, img *meta.Image, id kafkaprot
 	switch {
 	case img.TopicByID(id) != nil:
 		return kafkaproto.Faultf(kerr.PolicyViolation, "topic %s has this id; sluice topic delete deletes it with its objects", img.TopicByID(id).Name)
-	case img.Restoring():
+	case img.Restoring() || img.RestoreUsing(id) != nil:
 		return errRestoring
 	case state == ownership.Foreign:
 		return kafkaproto.Faultf(kerr.PolicyViolation, "this cluster does not own the prefix; see sluice remote status")

@@ -28,12 +28,12 @@ type catchUp struct {
 
 func (m *machine) sweepDue(f *facts) bool {
 	v := &m.inventory
-	if v.sweep == (bucket.Name{}) || f.now < v.pausedUntil {
+	if v.sweep == (bucket.Name{}) || f.now < v.pausedUntil || f.pinned {
 		return false
 	}
 
 	aged := v.catchUp.wanted && f.aged != Aged{} && f.aged != v.catchUp.done
-	return aged || f.now >= v.sweepAt
+	return aged || f.now >= v.sweepSince+f.deleteDelay
 }
 
 // agedManifest returns the listed manifest whose garbage has waited for the delay, or the zero name.

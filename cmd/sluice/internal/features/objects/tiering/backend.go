@@ -65,6 +65,9 @@ func (p *partition) put(ctx context.Context, m *bucket.Manifest) (uint32, error)
 }
 
 func (p *partition) delete(ctx context.Context, e entry) error {
+	if p.pinned() {
+		return errPinned
+	}
 	return p.s.requests.Delete(ctx, e.key(p.key()))
 }
 

@@ -38,6 +38,8 @@
 //	T15 Garbage stays for the delete delay after the commit of a manifest that omits it. A leader times its own commits.
 //	    For earlier ones it relies on the manifest that a backup of that age states, and T3 applies as well.
 //	    A rebuild therefore copies the objects that are garbage of the newest readable manifest.
+//	T16 A leader deletes nothing while a restore reads its topic's objects. It refreshes its metadata before a sweep, so a
+//	    restore or a longer delay that was committed earlier applies.
 //
 // Gaps, the uploads of T9 and the reports need feature level 7. Backups state manifests from level 8.
 //

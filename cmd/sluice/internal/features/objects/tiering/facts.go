@@ -37,6 +37,8 @@ type facts struct {
 	held kafkaproto.Offset
 	// aged is zero unless the machine has garbage of earlier terms.
 	aged Aged
+	// pinned is true while a restore reads the topic's objects (T16).
+	pinned bool
 
 	// pendingBytes are decided and not uploaded, and undecidedBytes follow them.
 	localBytes, pendingBytes, undecidedBytes int64

@@ -23,12 +23,12 @@ type inventory struct {
 	unconfirmed bool
 	// strays reports garbage that only a new manifest makes deletable.
 	strays bool
-	// sweep is a manifest that this term has committed (T3), or zero. Its garbage is deleted at sweepAt.
-	sweep   bucket.Name
-	sweepAt time.Duration
-	// next replaces a sweep that still fails at nextAt.
-	next   bucket.Name
-	nextAt time.Duration
+	// sweep is a manifest that this term has committed (T3), or zero. Its garbage is deleted a delay after sweepSince.
+	sweep      bucket.Name
+	sweepSince time.Duration
+	// next replaces a sweep that still fails a delay after nextSince.
+	next      bucket.Name
+	nextSince time.Duration
 	// pausedUntil lets other steps run between the parts of a large sweep.
 	pausedUntil time.Duration
 	catchUp     catchUp
@@ -106,9 +106,9 @@ func dataSizes(listing []entry) map[bucket.Name]int64 {
 }
 
 // scheduleSweep keeps an earlier sweep, so that constant changes do not put off deletion.
-func (v *inventory) scheduleSweep(manifest bucket.Name, at time.Duration) {
+func (v *inventory) scheduleSweep(manifest bucket.Name, since time.Duration) {
 	if v.sweep == (bucket.Name{}) {
-		v.sweep, v.sweepAt = manifest, at
+		v.sweep, v.sweepSince = manifest, since
 	}
 }
 
@@ -116,9 +116,9 @@ func (v *inventory) scheduleSweep(manifest bucket.Name, at time.Duration) {
 func (m *machine) sweepFailed(f *facts) {
 	switch v := &m.inventory; {
 	case v.next.Compare(v.sweep) <= 0 && m.ownsHead(f):
-		v.next, v.nextAt = m.head.Manifest, m.changedAt+f.deleteDelay
-	case v.next.Compare(v.sweep) > 0 && f.now >= v.nextAt:
-		v.sweep = v.next
+		v.next, v.nextSince = m.head.Manifest, m.changedAt
+	case v.next.Compare(v.sweep) > 0 && f.now >= v.nextSince+f.deleteDelay:
+		v.sweep, v.sweepSince = v.next, v.nextSince
 	}
 }
 
@@ -128,7 +128,7 @@ func (m *machine) swept(f *facts) {
 	done := v.sweep
 	v.catchUp.wanted = false
 	if v.sweep = (bucket.Name{}); m.ownsHead(f) && m.head.Manifest != done {
-		v.scheduleSweep(m.head.Manifest, m.changedAt+f.deleteDelay)
+		v.scheduleSweep(m.head.Manifest, m.changedAt)
 	}
 }
 
@@ -205,7 +205,7 @@ func (m *machine) surveyed(f *facts, listing []entry, base *bucket.Manifest, crc
 		}
 	}
 	if m.ownsHead(f) && len(garbage(listing, base, v.bad)) > 0 {
-		v.scheduleSweep(base.Name, f.now+f.deleteDelay)
+		v.scheduleSweep(base.Name, f.now)
 	}
 	_, m.head.mergeAtMs = m.mergeable(f, base.Objects)
 }

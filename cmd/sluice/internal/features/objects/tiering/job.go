@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
 )
@@ -20,6 +21,9 @@ const (
 
 // errDeposed ends a step whose leader has lost its term.
 var errDeposed = errors.New("this broker no longer leads the partition")
+
+// errPinned ends a sweep, which continues after the restore (T16).
+var errPinned = errors.New("a restore reads the objects")
 
 // errRejected marks a pointer that was not proposed, because it contradicts the committed one or the settings.
 var errRejected = errors.New("the log rejects the manifest")
@@ -197,10 +201,19 @@ func (j job) sweep(ctx context.Context, f *facts) error {
 		return err
 	}
 	doomed := garbage(listing, manifest, j.inventory.bad)
-	early := f.now < j.inventory.sweepAt
+	early := f.now < j.inventory.sweepSince+f.deleteDelay
 	if early {
 		if doomed, err = j.onlyAged(ctx, f, listing, doomed); err != nil {
 			return err
+		}
+	}
+
+	if len(doomed) > 0 && f.level >= feature.Level12 { // T16
+		if err := j.backend.refresh(ctx); err != nil {
+			return err
+		}
+		if now, _ := j.backend.facts(); now.deleteDelay > f.deleteDelay {
+			return nil
 		}
 	}
 
@@ -208,6 +221,9 @@ func (j job) sweep(ctx context.Context, f *facts) error {
 	var refusal error // One object under a hold must not keep the others.
 	for _, e := range doomed[:min(len(doomed), maxDeletions)] {
 		err := f.gate.Pass(e.key(manifest.Partition), why, func() error { return j.backend.delete(ctx, e) })
+		if errors.Is(err, errPinned) {
+			return nil
+		}
 		if err != nil && (ctx.Err() != nil || errors.Is(err, errStalled) || errors.Is(err, errDeposed) || errors.Is(err, bucket.ErrNotOwner)) {
 			return err
 		}

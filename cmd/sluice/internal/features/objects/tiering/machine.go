@@ -284,7 +284,7 @@ func (m *machine) committed(f *facts) {
 	m.proposed, m.backup.floor = nil, -1
 	if p.Manifest.Term == m.term && p.State != bucket.Stale {
 		m.changedAt, m.inventory.strays = f.now, false
-		m.inventory.scheduleSweep(p.Manifest, f.now+f.deleteDelay)
+		m.inventory.scheduleSweep(p.Manifest, f.now)
 	}
 }
 

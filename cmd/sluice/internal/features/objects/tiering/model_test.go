@@ -130,7 +130,7 @@ func (l *leader) work(yield func(struct{}) bool) {
 	for l.yield = yield; yield(struct{}{}); {
 		f, _ := l.facts()
 		if l.w.flaw == noOwnTermRule && f.committed.Manifest.Term != l.m.term {
-			l.m.inventory.scheduleSweep(l.m.head.Manifest, f.now)
+			l.m.inventory.scheduleSweep(l.m.head.Manifest, f.now-f.deleteDelay)
 		}
 		if l.w.flaw == noStaleRule && f.committed.State == bucket.Stale {
 			f.committed.State = bucket.Backup

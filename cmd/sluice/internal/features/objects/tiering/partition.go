@@ -104,6 +104,8 @@ func (p *partition) plan() (step, facts) {
 
 func (p *partition) facts() (facts, bool) { return p.observe(), p.leads() }
 
+func (p *partition) pinned() bool { return p.s.o.Pinned != nil && p.s.o.Pinned(p.engine.ID().Topic) }
+
 func (p *partition) observe() facts {
 	o, l := &p.s.o, p.engine.Log()
 	c, broker := l.Config(), o.Config()
@@ -120,6 +122,7 @@ func (p *partition) observe() facts {
 	f.localStart, f.logStart = l.LocalStart(), l.StartOffset()
 	f.highWatermark, f.logEnd = l.HighWatermark(), l.EndOffset()
 	f.decided = f.highWatermark
+	f.pinned = p.pinned()
 	if o.KeepFrom != nil && !f.compact {
 		f.held = max(f.logStart-o.KeepFrom(p.engine.ID()), 0)
 	}

@@ -33,7 +33,7 @@ const (
 	closeWait = time.Second
 )
 
-// Options are the surroundings of a Service. Only Random, Reader, Confirmer, Scheduler, KeepFrom and Aged may be nil.
+// Options are the surroundings of a Service. Only Random, Reader, Confirmer, Scheduler, KeepFrom, Aged and Pinned may be nil.
 type Options struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -54,6 +54,8 @@ type Options struct {
 	KeepFrom func(kafkaproto.PartitionID) kafkaproto.Offset
 	// Aged must not block.
 	Aged func(kafkaproto.PartitionID) Aged
+	// Pinned reports whether a restore reads a topic's objects. It must not block.
+	Pinned func(kafkaproto.TopicID) bool
 }
 
 // Service uploads the partitions that a broker leads. A nil Service has no partitions.

@@ -1,0 +1,342 @@
+package tiering
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
+)
+
+const (
+	withAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	shortDelay     = "sluice.remote.delete.delay.ms=10000"
+	confirm        = "topic alter --unset sluice.cleanup.suspended "
+)
+
+// records returns the committed records of a topic with their partitions, offsets and times, sorted.
+func (r *rig) records(topic string) []string {
+	r.T.Helper()
+	return slices.Sorted(strings.Lines(r.Sluice(`consume -o start -e -q --read-committed -f %p/%o/%d/%k/%v\n ` + topic)))
+}
+
+// positions returns the committed offsets of a group in a topic.
+func (r *rig) positions(group, topic string) map[int32]int64 {
+	r.T.Helper()
+	admin := kadm.NewClient(r.Connect())
+	defer admin.Close()
+	fetched, err := admin.FetchOffsets(r.T.Context(), group)
+	r.Must(err)
+
+	all := make(map[int32]int64)
+	for p, o := range fetched[topic] {
+		all[p] = o.At
+	}
+	return all
+}
+
+// awaitBackedUp waits until the newest backup states the ends of some partitions, and has the present positions.
+func (r *rig) awaitBackedUp(ends map[string]int64) {
+	r.T.Helper()
+	for range 2 {
+		r.awaitPlan(ends)
+	}
+}
+
+// awaitPurged waits until the directory store has no object of a topic id.
+func (r *rig) awaitPurged(id fmt.Stringer) {
+	r.T.Helper()
+	r.Poll("the purge", func() bool {
+		return !slices.ContainsFunc(r.objects(".data"), func(path string) bool { return strings.Contains(path, id.String()) })
+	})
+}
+
+// The consumer stays in its group throughout, and would skip its backlog without a position.
+//
+// Dynamic settings: sluice.cleanup.suspended.
+func TestTopicRestoreUndoesADeletion(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 3, shortDelay, tieredByDefault)
+		r.Healthy()
+		r.Sluice("topic create other -p 1")
+		r.Sluice("topic create orders -p 2 -r 3 -c retention.ms=120000 -c segment.ms=1000")
+		r.Sluice("topic create orders.all -c view.source=orders -c view.filter=offset>=0")
+		r.Sluice("produce orders -p 0", site.Numbers(0, 100)...)
+		aborted := r.Connect(kgo.TransactionalID("aborted"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		r.Must(aborted.BeginTransaction())
+		r.Must(aborted.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1, Value: []byte("aborted")}).FirstErr())
+		r.Must(aborted.EndTransaction(t.Context(), kgo.TryAbort))
+		r.Sluice("consume orders -g billing -o start -n 40 --read-committed")
+		r.Sluice("consume orders.all -g viewers -o start -n 7 --read-committed")
+		r.awaitBackedUp(map[string]int64{"orders-0": 100, "orders-1": 2})
+		want, old := r.records("orders"), r.partition("orders").Topic
+
+		r.mistake("topic delete orders --yes")
+		consumer := r.Connect(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "other"), kgo.MetadataMaxAge(100*time.Millisecond),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		r.Await("billing +.*Stable", "group list")
+		r.Expect(0, `would restore topic orders (?s).*orders +0 +0 +100 `, "topic restore orders --dry-run")
+		r.Expect(2, "pass --yes", "topic restore orders")
+		r.Expect(3, "", "topic describe orders")
+		r.Expect(0, `restored topic orders (?s).*--unset sluice.cleanup.suspended`, "topic restore orders --yes")
+		r.Expect(4, "was restored from backup .* --as", "topic restore orders --yes")
+
+		if got := consumer.PollRecords(t.Context(), 1).Records(); len(got) != 1 || got[0].Offset != 40 {
+			t.Errorf("the running consumer continues with %v, want offset 40", got)
+		}
+		consumer.Close()
+		r.Expect(0, "^7\n$", "consume orders.all -g viewers -n 1 -q --read-committed")
+		r.Expect(0, `(?s)"replicas": 3.*"120000"`, "topic describe orders -o json")
+
+		r.awaitPurged(old)
+		cleared := r.Problem("cleanup_suspended")
+		time.Sleep(2 * time.Minute)
+		r.killAll()
+		r.Start()
+		if got := r.records("orders"); !slices.Equal(got, want) || len(got) != 100 || r.partition("orders").Topic == old {
+			t.Errorf("the restored topic has %q, want %q under a new id", got, want)
+		}
+		r.Sluice("remote verify")
+
+		r.Expect(0, "this deletes", confirm+"orders")
+		cleared()
+		r.Poll("retention", func() bool { return len(r.records("orders")) == 0 })
+		r.NoProblems()
+	})
+}
+
+// The live topics keep their records, their objects and the positions of their groups. A first restore from the wrong
+// backup does not spoil the second.
+func TestTopicRestoreOnlyAdds(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		r.Sluice("topic create trimmed recreated expired -p 1")
+		r.Sluice("topic create state -p 1 -c cleanup.policy=compact")
+		r.Sluice("topic create local -p 1 -c remote.storage.enable=false")
+		for _, topic := range []string{"trimmed", "recreated", "expired"} {
+			r.Produce(topic, 0, 100)
+		}
+		r.Sluice("produce state -K :", "a:0", "b:1")
+		r.Sluice("consume trimmed -g billing -o start -n 40")
+		r.awaitBackedUp(map[string]int64{"trimmed-0": 100, "recreated-0": 100, "expired-0": 100, "state-0": 2})
+
+		_, before := r.mistake("topic trim trimmed --to end --yes")
+		r.mistake("topic delete recreated --yes")
+		r.mistake("topic alter expired -c retention.ms=1 --yes")
+		r.Sluice("topic alter state --unset cleanup.policy -c retention.ms=1 --yes")
+		r.Produce("recreated", 500, 550)
+		r.Produce("trimmed", 100, 110)
+		r.Sluice("consume trimmed -g billing -n 10")
+		r.Sluice("consume trimmed -g newer -o start -n 5")
+		r.Await("^$", "consume expired state -e -q")
+		r.awaitBackedUp(map[string]int64{"trimmed-0": 110, "recreated-0": 50})
+		objects := r.objects(".data")
+
+		r.Expect(4, "was not deleted; pass --as", "topic restore trimmed --yes")
+		r.Expect(4, "exists.* --as", "topic restore trimmed --yes --backup "+before)
+		r.Expect(4, "exists.* --as", "topic restore recreated --yes")
+		r.Expect(3, "no backup has a topic local", "topic restore local --as copy --yes")
+		r.Expect(4, "lacks remote.storage.enable", "topic restore local --as copy --yes --backup "+before)
+		r.Expect(2, "", "topic restore trimmed --as a/b --yes")
+		r.Expect(4, "reserved", "topic restore trimmed --as __consumer_offsets --yes --backup "+before)
+		choices := site.JSON[restore.Report](r.Site, "topic restore trimmed --dry-run").Choices
+		if len(choices) != 2 || choices[0].Offsets != 10 || choices[1].Offsets != 110 || choices[1].State != restore.Intact {
+			t.Fatalf("the choices are %+v, want one after the trim and one before it", choices)
+		}
+
+		for n, choice := range choices {
+			r.Sluice(fmt.Sprintf("topic restore trimmed --yes --as trimmed-%d --backup %d", n, choice.Sequence))
+		}
+		r.Sluice("topic restore recreated --yes --as earlier")
+		r.Sluice("topic restore expired --yes --as unexpired --backup " + before)
+		r.Sluice("topic restore state --yes --as compacted --backup " + before)
+		r.Sluice(confirm + "unexpired compacted")
+		time.Sleep(5 * time.Second)
+
+		for topic, offsets := range map[string][2]int{
+			"trimmed": {100, 110}, "trimmed-0": {100, 110}, "trimmed-1": {0, 110}, "recreated": {500, 550}, "earlier": {0, 100},
+			"unexpired": {0, 100}, "compacted": {0, 2},
+		} {
+			r.Holds(topic, offsets[0], offsets[1])
+		}
+		r.Expect(0, `compact +topic`, "config get topic compacted cleanup.policy")
+		for at, want := range map[[2]string]int64{{"billing", "trimmed"}: 110, {"newer", "trimmed"}: 105, {"billing", "trimmed-1"}: 40} {
+			if got := r.positions(at[0], at[1]); !maps.Equal(got, map[int32]int64{0: want}) {
+				t.Errorf("group and topic %v are at %v, want %d", at, got, want)
+			}
+		}
+
+		r.Sluice("config set broker sluice.remote.delete.delay.ms=2000")
+		if now := r.objects(".data"); slices.ContainsFunc(objects, func(path string) bool { return !slices.Contains(now, path) }) {
+			t.Errorf("the restores have changed the objects from %v to %v", objects, now)
+		}
+		source := r.partition("trimmed").Topic
+		r.Sluice("topic delete trimmed --yes")
+		r.awaitPurged(source)
+		r.Sluice("remote verify")
+		r.Expect(4, "would leave out uploaded records", "topic restore trimmed --yes --backup "+before)
+
+		r.awaitBackedUp(map[string]int64{"trimmed-1-0": 110})
+		r.killAll()
+		next := startOn(t, 1, r.dir)
+		next.Sluice("cluster restore --yes")
+		next.Holds("trimmed-1", 0, 110)
+	})
+}
+
+func TestTopicRestoreBringsBackAQueue(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		r.Sluice("queue create jobs -p 1")
+		r.Produce("jobs", 0, 4)
+		r.Sluice("consume jobs --share -g jobs -n 4")
+		r.Produce("jobs", 4, 10)
+		r.awaitBackedUp(map[string]int64{"jobs-0": 10})
+		exported := r.Sluice("export")
+
+		r.mistake("queue delete jobs --force --yes")
+		r.Expect(0, "not restored: dead-letter topics.*: dlq.jobs", "topic restore jobs --yes")
+		r.Sluice("topic restore dlq.jobs --yes")
+		r.Sluice(confirm + "jobs dlq.jobs")
+
+		if got := r.Sluice("export"); got != exported {
+			t.Errorf("the export is\n%s\nwant\n%s", got, exported)
+		}
+		r.Expect(0, `jobs +Empty +6 +0 +dlq.jobs`, "queue list")
+		r.Expect(0, lines(site.Numbers(4, 10)), "consume jobs --share -g jobs -n 6 -q")
+		r.NoProblems()
+	})
+}
+
+// Each upload ends inside a transaction, so one crosses into the renewal that follows the wrong retention.
+func TestTopicRestoreKeepsOverlappingTransactions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		r.Sluice("topic create state -p 1 -c cleanup.policy=compact,delete -c segment.ms=500")
+		older, writeOlder := r.begin("state", "0")
+		writeOlder("0")
+		var want []string
+		overlap := func(rounds int) {
+			for range rounds {
+				n := len(want)
+				newer, write := r.begin("state", fmt.Sprint(n+1))
+				write(fmt.Sprint(n + 1))
+				r.Must(older.EndTransaction(t.Context(), kgo.TryCommit))
+				older.Close()
+				older = newer
+				want = append(want, fmt.Sprint(n))
+				time.Sleep(700 * time.Millisecond)
+			}
+		}
+
+		overlap(12)
+		_, before := r.mistake("topic alter state -c retention.ms=1500 --yes")
+		overlap(8)
+		r.Must(older.EndTransaction(t.Context(), kgo.TryAbort))
+		time.Sleep(2 * time.Second)
+
+		report := site.JSON[restore.Report](r.Site, "topic restore state --as restored --yes --backup "+before)
+		if state := r.listed(report.Backup.Sequence).State; state != restore.Intact {
+			t.Errorf("the backup is %s", state)
+		}
+		r.Expect(0, lines(want), "consume restored -o start -e -q --read-committed")
+	})
+}
+
+// A longer delay applies to deletions that are already waiting, and a shorter one too.
+//
+// Dynamic settings: sluice.remote.delete.delay.ms.
+func TestLongerDeleteDelayBuysTime(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, shortDelay, tieredByDefault)
+		r.Sluice("topic create deleted trimmed -p 1")
+		r.Produce("deleted", 0, 10)
+		r.Produce("trimmed", 0, 10)
+		r.awaitBackedUp(map[string]int64{"deleted-0": 10, "trimmed-0": 10})
+		deleted, trimmed := r.partition("deleted").Topic, r.partition("trimmed").Topic
+		r.mistake("topic delete deleted --yes")
+		_, before := r.mistake("topic trim trimmed --to end --yes")
+		time.Sleep(5 * time.Second)
+
+		r.Expect(1, "must exceed three times", "config set broker sluice.remote.delete.delay.ms=1500")
+		r.Expect(1, "applies to the whole cluster", "config set broker 1 sluice.remote.delete.delay.ms=60000")
+		r.Sluice("config set broker sluice.remote.delete.delay.ms=3600000")
+		time.Sleep(time.Minute)
+		r.Sluice("topic restore deleted --yes")
+		r.Sluice("topic restore trimmed --as copy --yes --backup " + before)
+		r.Holds("deleted", 0, 10)
+		r.Holds("copy", 0, 10)
+
+		r.Sluice("config set broker --unset sluice.remote.delete.delay.ms")
+		r.awaitPurged(deleted)
+		r.awaitPurged(trimmed)
+	})
+}
+
+func TestTopicRestoreObeysACLs(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault, withAuthorizer, "allow.everyone.if.no.acl.found=true")
+		r.Sluice("topic create secret -p 1")
+		r.Produce("secret", 0, 3)
+		r.awaitBackedUp(map[string]int64{"secret-0": 3})
+		r.Sluice("topic delete secret --yes")
+
+		r.Sluice("acl create --principal ANONYMOUS --operation write,create --topic secret")
+		r.Expect(5, `needs Read permission on topic "secret"`, "topic restore secret --as open --yes")
+		r.Sluice("acl create --principal ANONYMOUS --operation read --topic secret")
+		r.Sluice("acl create --principal bob --operation all --topic bobs")
+		r.Expect(5, `needs Write permission on topic "bobs"`, "topic restore secret --as bobs --yes")
+		r.Expect(0, "changed: .*ACLs.*: open", "topic restore secret --as open --yes")
+		r.Logs(1, `restore topic \"secret\" from backup`)
+
+		r.Sluice("acl create --principal ANONYMOUS --operation alter,describe,create --cluster")
+		for _, flag := range []string{"--yes", "--dry-run", "--cancel"} {
+			r.Expect(5, "needs AlterConfigs permission", "topic restore secret "+flag)
+		}
+	})
+}
+
+// The check follows a copy through its deletion, and a copy of that copy.
+func TestEraseCheckNamesARestoredCopy(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, shortDelay, tieredByDefault, "log.cleaner.backoff.ms=500", "sluice.wal.max.bytes=0")
+		r.Sluice("topic create people -p 1" + quickErasure + "1000")
+		r.Sluice("produce -K : people", "ada:secret", "bob:stays")
+		r.awaitBackedUp(map[string]int64{"people-0": 2})
+		r.Sluice(fmt.Sprint("topic restore people --as copy --yes --backup ", r.plan().Backup.Sequence))
+		source := r.partition("people").Topic
+
+		r.Sluice("topic erase --yes people ada")
+		r.Poll("the erasure of the source", func() bool {
+			return !slices.ContainsFunc(r.objects(".data"), func(path string) bool {
+				content, _ := os.ReadFile(path)
+				return filepath.Base(filepath.Dir(filepath.Dir(path))) == source.String() && strings.Contains(string(content), "secret")
+			})
+		})
+		r.Expect(1, `ada +0 +restored copy .*erase the key in topic copy too`, "topic erase people ada --check")
+
+		r.Sluice("topic delete copy --yes")
+		r.Expect(1, `ada +0 +object of a deleted topic`, "topic erase people ada --check")
+		r.Sluice("topic restore copy --as second --yes")
+		r.Expect(1, `erase the key in topic second too`, "topic erase people ada --check")
+
+		r.Sluice("topic erase --yes second ada")
+		r.Expect(1, "compaction is suspended", "topic erase second ada --check")
+		r.Sluice(confirm + "second")
+		r.Await("no value of 1 key", "topic erase people ada --check")
+		r.Await("no value of 1 key", "topic erase second ada --check")
+		if files := r.filesWith("secret"); len(files) > 0 {
+			t.Errorf("the value is still in %v", files)
+		}
+	})
+}
