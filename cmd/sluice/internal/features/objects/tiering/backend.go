@@ -13,7 +13,9 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 )
 
-func (p *partition) refresh(ctx context.Context) error { return task.AwaitErr(ctx, p.s.o.Refresh) }
+func (p *partition) refresh(ctx context.Context) error {
+	return p.s.refresher.await(ctx, p.s.o.Refresh)
+}
 
 func (p *partition) commit(ctx context.Context, to bucket.Pointer) error {
 	if !p.leads() {

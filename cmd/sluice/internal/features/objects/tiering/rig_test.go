@@ -42,6 +42,7 @@ type rig struct {
 	detached   bool // the broker has no bucket
 	level      feature.Level
 	aged       func(kafkaproto.PartitionID) Aged
+	refresh    func(done func(error))
 
 	store     *store.Store
 	engine    *engine.Engine
@@ -58,6 +59,7 @@ func withRig(t *testing.T, tune func(*rig), test func(*rig)) {
 		r := &rig{t: t, fs: vfs.Memory(), bucket: new(remotetest.Bucket), partitions: 1, level: feature.Level7}
 		r.config = store.Config{SegmentBytes: 4 << 10, IndexBytes: 1 << 10, Tiering: store.Tiering{Enabled: true}}
 		r.remote.Store(&config.Remote{UploadInterval: interval, DeleteDelay: deleteDelay})
+		r.refresh = func(done func(error)) { done(nil) }
 		if tune != nil {
 			tune(r)
 		}
@@ -94,7 +96,7 @@ func (r *rig) start() {
 	r.must(s.RaiseFormat(feature.Level6))
 	o := Options{
 		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Owned: owned, Reader: reader, Confirmer: confirmer,
-		Refresh: func(done func(error)) { done(nil) }, Level: level, Aged: r.aged,
+		Refresh: r.refresh, Level: level, Aged: r.aged,
 	}
 	if r.detached {
 		r.foreign.Store(true)

@@ -65,6 +65,8 @@ type Service struct {
 	tasks    *task.Group
 	wake     func(within time.Duration) // schedules poll
 
+	refresher refresher
+
 	merges, renewals, repairs atomic.Int64
 	anyBad                    atomic.Bool // the Reader has found a bad object
 	warned                    atomic.Bool // of the lack of a bucket
