@@ -32,7 +32,7 @@ func (e *env) topicRestoreCommand() *cobra.Command {
 		Short: "Bring back a tiered topic that was deleted, trimmed or given a wrong setting",
 		Long: `Creates a topic from the bucket, with the offsets, settings and group positions of a backup. It changes no existing
 topic, so a name that is taken needs --as. Start it within sluice.remote.delete.delay.ms of the mistake: from then on
-the cluster keeps the objects. The cluster continues if this command is interrupted; run it again to follow the progress.
+the cluster keeps the objects. The cluster continues if this command is interrupted; repeat it to see the progress.
 
 The default backup is the newest one from before the topic's deletion. For a topic that still exists, --dry-run lists
 the backups with the offsets that each brings back.
