@@ -79,12 +79,8 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res = e.growInternalTopics(c)
 	case AlterScramCredentials, BootstrapScramCredentials, CreateDelegationToken, SetDelegationTokenExpiry:
 		res, err = e.credentialCommand(c)
-	case RecordBackup:
-		res, err = e.recordBackup(c)
-	case ChangeRestore:
-		res, err = e.changeRestore(c)
-	case ChangeTopicRestore:
-		res, err = e.changeTopicRestore(c)
+	case RecordBackup, ChangeRestore, ChangeTopicRestore:
+		res, err = e.backupCommand(c)
 	case ChangeMirror:
 		res, err = e.changeMirror(c)
 	case SyncMirror:
@@ -105,6 +101,18 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		return nil, nil, err
 	}
 	return e.records, res, nil
+}
+
+func (e *execution) backupCommand(c Command) (Result, error) {
+	switch c := c.(type) {
+	case RecordBackup:
+		return e.recordBackup(c)
+	case ChangeRestore:
+		return e.changeRestore(c)
+	case ChangeTopicRestore:
+		return e.changeTopicRestore(c)
+	}
+	panic(fmt.Sprintf("meta: command of type %T", c))
 }
 
 func (e *execution) brokerCommand(c Command) (Result, error) {
