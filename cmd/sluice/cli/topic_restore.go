@@ -111,7 +111,7 @@ func (e *env) restoreTopic(c *client, o topicRestoreFlags) error {
 	case report.Stage == restore.Done:
 		e.say(`retention and compaction wait: check the settings, then run "sluice topic alter %s --unset %s"`, name, config.CleanupSuspendedKey)
 	case report.Backup.Sequence == 0:
-		e.say("topic %s was not deleted; choose a backup from before the mistake, and pass it with --backup and --as", o.req.Topic)
+		e.say("topic %s exists; choose a backup from before the mistake, and pass it with --backup and --as", o.req.Topic)
 	}
 	return err
 }

@@ -60,10 +60,11 @@ func (s *Service) beginTopic(ctx context.Context, img *meta.Image, actor audit.A
 
 	var choices []restore.Choice
 	wish.sequence, choices, err = s.chooseForTopic(ctx, img, req)
+	exists := len(choices) > 0 && req.As == "" && img.Topic(wish.topic) != nil // An earlier topic of that name may have been deleted.
 	switch {
 	case err != nil:
 		return report, err
-	case wish.sequence == 0 && req.Action == restore.PlanTopic:
+	case (wish.sequence == 0 || exists) && req.Action == restore.PlanTopic:
 		return restore.Report{Choices: choices}, nil
 	case wish.sequence == 0:
 		return report, blockedf("topic %s was not deleted; pass --as NEW, and --backup with a choice from --dry-run", wish.topic)
