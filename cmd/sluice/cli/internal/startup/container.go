@@ -60,7 +60,8 @@ func translateInPlace(in Input) (Result, error) {
 	file, fileErr := in.kafkaFile()
 
 	// Kafka's file could change the node id, the retention or the access rules of data that was written without it.
-	if earlier, err := translate(in); hasData(earlier.Dir) && !exists(earlier.Dir, ImageMarkerFile) {
+	earlier, err := translate(in)
+	if hasData(earlier.Dir) && !exists(earlier.Dir, ImageMarkerFile) {
 		if file.Name != "" {
 			earlier.Warnings = append(earlier.Warnings, config.Warning{Text: fmt.Sprintf(
 				"ACTION REQUIRED: %s is not read, because %q holds data that was written without it: to apply the file, mount it at %s",
@@ -78,6 +79,11 @@ func translateInPlace(in Input) (Result, error) {
 	}
 	result, err := translateStandIn(in)
 	result.KafkaFile = file.Name
+
+	if file.Name != "" && result.Dir != "" && !hasData(result.Dir) && hasData(earlier.Dir) {
+		return Result{}, fmt.Errorf("%s names the data directory %q, but %q holds this broker's data: set KAFKA_LOG_DIRS to the one to use",
+			file.Name, result.Dir, earlier.Dir)
+	}
 	return result, err
 }
 

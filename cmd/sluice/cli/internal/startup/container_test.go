@@ -97,6 +97,9 @@ func TestDataDirectoryInAnImage(t *testing.T) {
 		"data in a read-only volume": {container{mounts: usual + ":ro", files: data(usual)}, usual, ""},
 		"Kafka's data, read-only":    {container{mounts: usual + ":ro", files: kafkaData(usual)}, own, ""},
 		"data in two volumes":        {container{mounts: usual + " /kafka", files: data(usual) + data("/kafka")}, "", "set KAFKA_LOG_DIRS to the one"},
+		"imported data, and another directory in Kafka's file": {
+			container{files: data(own) + own + "/" + ImageMarkerFile + " /mnt/shared/config/server.properties=log.dirs=." + usual}, "", "holds this broker's data",
+		},
 		"new own data and more": {
 			container{mounts: usual, files: data(own) + own + "/" + ImageMarkerFile + data(usual)}, "", "set KAFKA_LOG_DIRS to the one",
 		},
