@@ -52,7 +52,7 @@ func (b *Broker) repairProblem(need spaceNeed, unplaced []placement.Unplaced) ho
 	add := fmt.Sprintf("add a broker with at least %s free", wording.Bytes(space))
 
 	if need.cause == placement.CauseRack { // The watermarks apply too, so a lower floor may not help.
-		p.Text = "replicas share a rack whose loss can stop writes, because another rack has too little disk space for them"
+		p.Text = "replicas share a rack, because another rack has too little disk space for them"
 		p.Remedy = add
 		if need.rack != "" {
 			p.Remedy += fmt.Sprintf(" to rack %q", need.rack)
