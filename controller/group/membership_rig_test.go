@@ -225,7 +225,7 @@ func (c *testMember) joined(r *shardRig, resp *kmsg.JoinGroupResponse) {
 	for i, m := range resp.Members {
 		var assigned kmsg.ConsumerMemberAssignment
 		own := r.partitions(c.topics).Filter(func(p assign.Partition) bool { return int(p.Index)%len(resp.Members) == i })
-		for _, t := range own.Named(imageTopics{r.image}) {
+		for _, t := range own.Named(imageTopics{img: r.image}) {
 			assigned.Topics = append(assigned.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: t.Name, Partitions: t.Indexes})
 		}
 		c.sync.Assignments[m.MemberID] = assigned.AppendTo(nil)
@@ -246,7 +246,7 @@ func (c *testMember) leave(r *shardRig) {
 func (r *shardRig) partitions(topics []string) assign.Set {
 	var all []assign.Partition
 	for _, name := range topics {
-		id, count, _ := imageTopics{r.image}.Topic(name)
+		id, count, _ := imageTopics{img: r.image}.Topic(name)
 		for i := range count {
 			all = assign.Append(all, id, i)
 		}

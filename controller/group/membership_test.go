@@ -49,7 +49,7 @@ func TestRegexFollowsTopicsAndPermissions(t *testing.T) {
 		denied = step.deny
 		r.createTopic(step.create, 1)
 		if r.pollFor(6, c); !slices.Equal(c.owned, r.partitions(strings.Fields(step.want))) {
-			t.Errorf("%+v: the member owns %v", step, c.owned.Named(imageTopics{r.image}))
+			t.Errorf("%+v: the member owns %v", step, c.owned.Named(imageTopics{img: r.image}))
 		}
 	}
 }
