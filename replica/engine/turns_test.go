@@ -4,7 +4,7 @@ import "testing"
 
 // TestTurns: a few groups hand over at a time; the next one begins when one is done or has taken too long.
 func TestTurns(t *testing.T) {
-	e := &Engine{}
+	e := &Engine{store: newRig(t).store}
 	all := make([]*replicated, 40)
 	for i := range all {
 		all[i] = &replicated{e: e}
