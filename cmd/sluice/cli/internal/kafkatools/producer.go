@@ -148,11 +148,11 @@ const (
 func (f lineFormat) parse(line []byte) (*kgo.Record, error) {
 	headers, line, ok := f.cut(line, f.afterHeaders)
 	if !ok {
-		return nil, errors.New(noHeadersDelimiter)
+		return nil, errors.New(noHeadersDelimiter) //nolint:staticcheck // Kafka's text.
 	}
 	key, value, ok := f.cut(line, f.afterKey)
 	if !ok {
-		return nil, errors.New(noKeySeparator)
+		return nil, errors.New(noKeySeparator) //nolint:staticcheck // Kafka's text.
 	}
 
 	r := &kgo.Record{Key: f.orNull(key), Value: f.orNull(value)}
@@ -162,7 +162,7 @@ func (f lineFormat) parse(line []byte) (*kgo.Record, error) {
 	for header := range bytes.SplitSeq(headers, f.betweenHeaders) {
 		id, value, ok := bytes.Cut(header, f.afterHeaderID)
 		if !ok && !f.lenient {
-			return nil, errors.New(noHeaderSeparator)
+			return nil, errors.New(noHeaderSeparator) //nolint:staticcheck // Kafka's text.
 		}
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(id), Value: f.orNull(value)})
 	}
