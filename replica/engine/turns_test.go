@@ -4,7 +4,10 @@ import "testing"
 
 // TestTurns: a few groups hand over at a time; the next one begins when one is done or has taken too long.
 func TestTurns(t *testing.T) {
-	e := &Engine{store: newRig(t).store}
+	r := newRig(t)
+	defer r.close()
+
+	e := &Engine{store: r.store}
 	all := make([]*replicated, 40)
 	for i := range all {
 		all[i] = &replicated{e: e}
