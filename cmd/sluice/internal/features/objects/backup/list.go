@@ -229,7 +229,7 @@ func (l *lister) describe(e entry, f *file) restore.Listed {
 		if u.first() >= u.end {
 			continue
 		}
-		h, r := holding{upload: u, timeMs: f.timeMs}, l.remains[bucket.Partition{Topic: id.Topic, Index: id.Partition}]
+		h, r := holding{upload: u, timeMs: f.timeMs, stated: true}, l.remains[bucket.Partition{Topic: id.Topic, Index: id.Partition}]
 		next, continued := later.uploads[id]
 		if !r.has(h) {
 			lacking[id.Topic] = true
