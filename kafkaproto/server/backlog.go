@@ -70,12 +70,16 @@ func (s *Server) CatchUp(ctx context.Context) int {
 	}
 	close(s.catchingUp)
 
-	// A reader with a backlog also looks idle for a moment between two frames, so it must look so twice in a row.
-	wasIdle := make(map[*Conn]bool)
+	// A reader with a backlog also looks idle for a moment between two frames, so it must look so twice at the same byte.
+	idleAt := make(map[*Conn]int64)
 	caughtUp := func(c *Conn) bool {
-		idle := c.backlog.idle.Load()
-		stayedIdle := idle && wasIdle[c]
-		wasIdle[c] = idle
+		idle, received := c.backlog.idle.Load(), c.backlog.received.Load()
+		before, wasIdle := idleAt[c]
+		if idle {
+			idleAt[c] = received
+		}
+
+		stayedIdle := idle && wasIdle && received == before
 		return stayedIdle || !c.backlog.isCatchingUp() || isClosed(c.quit)
 	}
 
