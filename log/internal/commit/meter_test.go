@@ -110,7 +110,8 @@ func TestNarrowDiskGivesATieToTheSegments(t *testing.T) {
 func TestBusyProcessorsDoNotMakeAFastDiskNarrow(t *testing.T) {
 	rounds := 0
 	got := narrowShare(func(time.Duration, bool) (int64, time.Duration, time.Duration) {
-		if rounds++; rounds%4 == 0 {
+		rounds++
+		if rounds%4 == 0 {
 			return 400 << 10, time.Millisecond, 0
 		}
 		return 400 << 10, 8 * time.Millisecond, 0
