@@ -4,6 +4,7 @@ package overload
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -27,9 +28,23 @@ func (r *rig) metric(broker int, series string) float64 {
 	return value
 }
 
+// median samples a gauge of broker 1 for two seconds. One sample says little: each commit round empties a part of a window
+// and changes its limit, and the writers may then wait for the other window.
+func (r *rig) median(series string) float64 {
+	samples := make([]float64, 15)
+	for i := range samples {
+		time.Sleep(137 * time.Millisecond)
+		samples[i] = r.metric(1, series)
+	}
+
+	slices.Sort(samples)
+	r.T.Logf("%s: %.0f", series, samples)
+	return samples[len(samples)/2]
+}
+
 const diskWindow = `sluice_admission_window_bytes{resource="disk"}`
 
-// TestSwitch changes the delay while writers wait.
+// TestSwitch changes the delay while writers wait. Five times the delay gives a window of about five times the size.
 //
 // Dynamic settings: sluice.admission.delay.ms.
 func TestSwitch(t *testing.T) {
@@ -40,37 +55,50 @@ func TestSwitch(t *testing.T) {
 			bubble.LimitDisk(b, "bulk", rate)
 		}
 
-		load := lasting(2*time.Second, 1, 1, 256<<10)
+		load := lasting(3*time.Second, 1, 1, 256<<10)
 		await := r.begin(load)
-		time.Sleep(5 * time.Second)
-		usual := r.metric(1, diskWindow)
-		if used := r.metric(1, `sluice_admission_window_used_bytes{resource="disk"}`); usual == 0 || used < usual {
+		time.Sleep(4 * time.Second) // A load starts with a shorter delay.
+		usual := r.median(diskWindow)
+		if used := r.median(`sluice_admission_window_used_bytes{resource="disk"}`); used == 0 || used < usual/4 {
 			t.Errorf("the window has %v bytes, and %v are used", usual, used)
 		}
 
-		r.Sluice("config set broker sluice.admission.delay.ms=120")
-		time.Sleep(5 * time.Second)
-		if longer := r.metric(1, diskWindow); longer < 2*usual {
-			t.Errorf("three times the delay has changed the window from %v to %v bytes", usual, longer)
+		r.Sluice("config set broker sluice.admission.delay.ms=200")
+		time.Sleep(3 * time.Second)
+		if longer := r.median(diskWindow); longer < 2*usual {
+			t.Errorf("five times the delay has changed the window from %v to %v bytes", usual, longer)
 		}
 
-		before := r.written(1)
+		// In a second, admission would let in at most what the disk syncs and one round.
+		left := load.Bytes - r.written(1)
 		r.Sluice("config set broker 1 sluice.admission.delay.ms=0")
-		time.Sleep(time.Second / 4)
-		if after := r.written(1); before > load.Bytes*3/4 || after < load.Bytes*9/10 || r.metric(1, diskWindow) != 0 {
-			t.Errorf("of %d bytes, %d were appended with admission, and %d without", load.Bytes, before, after)
+		time.Sleep(time.Second)
+		stillLeft := load.Bytes - r.written(1)
+		t.Logf("%d bytes were left with admission, and %d a second later", left, stillLeft)
+		if left < 4*rate || stillLeft > rate/2 || r.metric(1, diskWindow) != 0 {
+			t.Error("the load has not waited with admission, or still waits without")
 		}
 		await()
 
 		r.Sluice("config set broker 1 --unset sluice.admission.delay.ms")
-		time.Sleep(time.Second / 4) // Another broker may have answered.
-		const slowed = `sluice_writes_slowed_seconds_total{cause="disk"}`
-		waited := r.metric(1, slowed)
+		r.Poll("the window to return", func() bool { return r.metric(1, diskWindow) > 0 })
+
+		waited := r.slowed()
 		r.Must(lasting(time.Second, 1, 1, 256<<10).Run(t.Context(), r.Seeds(), "bulk"))
-		if r.metric(1, slowed) < waited+1 {
+		waited = r.slowed() - waited
+		t.Logf("the next load has waited for %.1f s", waited)
+		if waited < 1 {
 			t.Error("admission has stayed disabled")
 		}
 	})
+}
+
+// slowed returns the seconds for which broker 1 has slowed writers. With equal disks, the cause varies.
+func (r *rig) slowed() (seconds float64) {
+	for _, cause := range []string{"disk", "replication", "catch_up"} {
+		seconds += r.metric(1, `sluice_writes_slowed_seconds_total{cause="`+cause+`"}`)
+	}
+	return seconds
 }
 
 func TestSwitchInTheFile(t *testing.T) {
