@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/overload"
 )
 
 // led returns how many partitions of the topic bulk a broker leads.
@@ -26,6 +27,12 @@ func (r *rig) led(broker int32) (n int) {
 		}
 	})
 	return n
+}
+
+// settledEpochs waits until every broker knows of the last election, because any of them may respond.
+func (r *rig) settledEpochs() overload.Epochs {
+	time.Sleep(2 * time.Second)
+	return r.epochs()
 }
 
 // startSteady writes to all partitions of bulk in turn until stop is called. A full buffer holds it back, as it does a
@@ -58,6 +65,7 @@ func (r *rig) startSteady(bytesPerSecond int) (stop func() (longest time.Duratio
 		<-stopped
 		r.Must(client.Flush(r.T.Context()))
 		r.awaitStored("bulk", records)
+		r.T.Logf("a record has waited for up to %v", longest)
 		return longest
 	}
 }
@@ -72,10 +80,10 @@ func TestLeadershipLeavesASlowVolume(t *testing.T) {
 
 		bubble.LimitDisk(r.Brokers[2], "bulk", load/2)
 		began := time.Now()
-		r.Poll("the leaders to leave", func() bool { return r.led(3) == 0 })
+		r.Poll("the leaders to leave", func() bool { return r.led(1)+r.led(2) == 6 })
 		t.Logf("the leaders left after %v", time.Since(began))
 
-		before := r.epochs()
+		before := r.settledEpochs()
 		time.Sleep(75 * time.Second)
 		results, err := r.admin.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{"bulk": {0: {}, 1: {}, 2: {}}})
 		r.Must(err)
@@ -107,12 +115,17 @@ func TestLeadershipLeavesAHungVolume(t *testing.T) {
 		time.Sleep(2 * time.Second)
 
 		bubble.SlowSyncs(r.Brokers[2], "bulk", hang)
+		began := time.Now()
 		time.Sleep(time.Second)
 		bubble.LimitDisk(r.Brokers[2], "bulk", diskRate)
-		time.Sleep(9 * time.Second)
-		if n := r.led(3); n > 0 {
-			t.Errorf("the broker still leads %d partitions", n)
+		r.Poll("the leaders to leave", func() bool { return r.led(3) == 0 })
+		took := time.Since(began)
+		t.Logf("the leaders left after %v", took)
+		if took > 10*time.Second {
+			t.Error("the broker has kept its partitions for too long")
 		}
+
+		time.Sleep(time.Until(began.Add(10 * time.Second)))
 		if text := r.GetAll("/readyz?verbose"); !strings.Contains(text, "disk_stalled") || strings.Contains(text, "writes_slowed") {
 			t.Errorf("health should report the stall, and no load:\n%s", text)
 		}
@@ -130,9 +143,8 @@ func TestVolumesThatAllHangCauseNoElection(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := start(t, 3, 6)
 		stop := r.startSteady(256 << 10)
-		time.Sleep(2 * time.Second)
 
-		before := r.epochs()
+		before := r.settledEpochs()
 		for i, b := range r.Brokers {
 			bubble.SlowSyncs(b, "bulk", 8*time.Second+time.Duration(i)*200*time.Millisecond)
 		}
@@ -163,7 +175,7 @@ func TestHotLeaderKeepsItsPartitions(t *testing.T) {
 			bubble.LimitDisk(b, "bulk", rate)
 		}
 
-		before := r.epochs()
+		before := r.settledEpochs()
 		r.begin(lasting(3*time.Second, 4, -1, 64<<10))()
 		if n := r.epochs().ChangedSince(before); n > 0 {
 			t.Errorf("%d partitions have had an election", n)
