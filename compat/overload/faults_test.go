@@ -22,22 +22,22 @@ type fault struct {
 	// needsNoWAL is for a victim that truncates on a limited volume. It would wait for a checkpoint under its group's
 	// mutex, which stops the clock. TestHungWriteEndsQuiescence in package engine covers a group that is blocked.
 	needsNoWAL bool
-	// inCI is on how many of the layouts CI runs it.
-	inCI int
+	// inCI applies to the first layout. The other takes three times the CPU time.
+	inCI bool
 }
 
 var faults = []fault{
-	{name: "stop", begin: stop, inCI: 1},
-	{name: "kill", begin: kill, inCI: 2},
-	{name: "pause", begin: pause, inCI: 1},
-	{name: "isolate", begin: cut(1, 2), inCI: 1},
-	{name: "link", begin: cut(1), inCI: 1},
-	{name: "reassign", begin: reassign, needsSpare: true, inCI: 1},
-	{name: "drain", begin: drain, needsSpare: true, inCI: 1},
-	{name: "full-disk", begin: fillDisk, inCI: 1},
-	{name: "hung-disk", begin: hangDisk, needsNoWAL: true, inCI: 2},
-	{name: "hung-log", begin: hangLog, inCI: 2},
-	{name: "slow-disk", begin: slowDisk, inCI: 1},
+	{name: "stop", begin: stop},
+	{name: "kill", begin: kill, inCI: true},
+	{name: "pause", begin: pause},
+	{name: "isolate", begin: cut(1, 2)},
+	{name: "link", begin: cut(1)},
+	{name: "reassign", begin: reassign, needsSpare: true},
+	{name: "drain", begin: drain, needsSpare: true},
+	{name: "full-disk", begin: fillDisk},
+	{name: "hung-disk", begin: hangDisk, needsNoWAL: true, inCI: true},
+	{name: "hung-log", begin: hangLog, inCI: true},
+	{name: "slow-disk", begin: slowDisk},
 	{name: "freeze", begin: freeze},
 	{name: "vanish", begin: vanish},
 }

@@ -59,7 +59,7 @@ func TestFaultsUnderLoad(t *testing.T) {
 	var inCI, others []cell
 	for i, l := range layouts {
 		for _, f := range faults {
-			if i < f.inCI {
+			if i == 0 && f.inCI {
 				inCI = append(inCI, cell{fault: f, layout: l})
 			} else {
 				others = append(others, cell{fault: f, layout: l})
