@@ -53,6 +53,7 @@ var proofs = []proof{
 	{"unclean recovery from damaged copies", "./cmd/sluice/cli/internal/unclean", "TestDamagedCopies", 10000, 1},
 	{"unclean recovery of three brokers", "./compat/operations", "TestRecoveryOfRandomDamage", 100, 1},
 	{"faults under a bulk load, with and without admission", "./compat/overload", "TestFaultsUnderLoad", 78, 1},
+	{"a lone bulk load on many partitions", "./compat/overload", "TestWideLoadAlone", 10, 1},
 	{"two-replica failover", "./compat/sim", "TestTwoReplicas", 2000, 1},
 	{"pauses and restarts of all brokers", "./compat/sim", "TestPauses", 1000, 1},
 	{"progress during lasting faults", "./compat/sim", "TestOutages", 2000, 1},
