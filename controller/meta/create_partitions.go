@@ -49,6 +49,9 @@ func (e *execution) grow(g GrowTopic, added *int) (partitionsRecord, error) {
 	if t == nil {
 		return partitionsRecord{}, kerr.UnknownTopicOrPartition
 	}
+	if err := e.image.checkNotSeeding(t); err != nil {
+		return partitionsRecord{}, err
+	}
 	if t.IsView() {
 		return partitionsRecord{}, kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is a view and has the partitions of its "+
 			"source, %s: add partitions to the source.", t.Name, e.image.Source(t).Name)

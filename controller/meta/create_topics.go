@@ -139,6 +139,9 @@ func (e *execution) checkNewName(name string) error {
 		return kafkaproto.Faultf(kerr.InvalidRequest,
 			"Creation of internal topic __cluster_metadata is prohibited.")
 	}
+	if err := e.image.checkNotReserved(name); err != nil {
+		return err
+	}
 	if e.image.Topic(name) != nil {
 		return kafkaproto.Faultf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
@@ -146,7 +149,7 @@ func (e *execution) checkNewName(name string) error {
 		return kafkaproto.Faultf(kerr.InvalidTopicException,
 			"Topic '%s' collides with existing topic: %s", name, strings.Join(others, ", "))
 	}
-	return e.image.checkNotReserved(name)
+	return nil
 }
 
 // newConfig checks a new topic's settings. A key given twice keeps its last value.

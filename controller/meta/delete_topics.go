@@ -42,8 +42,7 @@ func (e *execution) deleteTopics(c DeleteTopics) Result {
 		case !e.layers.BrokerFlag("delete.topic.enable"):
 			row.Err = kafkaproto.Faultf(kerr.TopicDeletionDisabled, "delete.topic.enable is false")
 		case e.image.Seeding(t):
-			row.Err = kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is being restored. To undo that, run "+
-				"`sluice topic restore %s --cancel`.", t.Name, e.image.Source(t).Name)
+			row.Err = e.image.checkNotSeeding(t)
 		case e.protects(t):
 			row.Err = protectedTopic(t.Name, "it cannot be deleted")
 		default:

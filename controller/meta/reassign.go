@@ -67,6 +67,9 @@ func (e *execution) reassign(
 	if t == nil {
 		return 0, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
 	}
+	if err := e.image.checkNotSeeding(t); err != nil {
+		return 0, err
+	}
 	if t.IsView() {
 		return 0, kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is a view and follows its source: reassign %s.",
 			topic, e.image.Source(t).Name)

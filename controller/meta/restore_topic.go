@@ -33,6 +33,8 @@ type TopicRestoreState struct {
 	Origins []string `json:"origins"`
 	// AcceptLoss is the operator's consent to leave out uploaded records.
 	AcceptLoss bool `json:"acceptLoss,omitempty"`
+	// NoPositions leaves out the positions of groups.
+	NoPositions bool `json:"noPositions,omitempty"`
 	// Term is that of the seeds. It never falls, so the manifests of a later attempt supersede those of an earlier one.
 	Term  uint64 `json:"term,omitempty"`
 	Seeds []Seed `json:"seeds,omitempty"`
@@ -101,6 +103,15 @@ func (i *Image) RestoreUsing(topic kafkaproto.TopicID) *TopicRestore {
 // would start before its group has its position.
 func (i *Image) Seeding(t *Topic) bool {
 	return slices.ContainsFunc(i.topicRestores.running, func(r *TopicRestore) bool { return r.ID == t.ID || r.ID == t.ViewOf })
+}
+
+// checkNotSeeding rejects a client's change of a topic that is being restored, because the seeds fit the topic as it was placed.
+func (i *Image) checkNotSeeding(t *Topic) error {
+	if !i.Seeding(t) {
+		return nil
+	}
+	return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is being restored. Wait for that, or undo it with "+
+		"`sluice topic restore %s --cancel`.", t.Name, i.Source(t).Name)
 }
 
 // topicRestoreRecord creates, replaces or removes the restore of a topic. The deletion of the topic removes it too.
@@ -176,7 +187,7 @@ func (i *Image) CheckNewName(name string) error {
 func (i *Image) checkNotReserved(name string) error {
 	for _, r := range i.topicRestores.running {
 		if folded(r.Name) == folded(name) {
-			return kafkaproto.Faultf(kerr.TopicAlreadyExists, "Topic '%s' is being restored.", r.Name)
+			return kafkaproto.Faultf(kerr.TopicAlreadyExists, "Topic '%s' is being restored, and appears when that has finished.", r.Name)
 		}
 	}
 	return nil
@@ -247,6 +258,9 @@ func (e *execution) restoreUnderNewID(c ChangeTopicRestore, text string) error {
 
 	switch r := r.(type) {
 	case topicRecord:
+		if r.Name != c.Next.Name { // An administrator's copy must not use up the allowance of the topic's user.
+			r.User = ""
+		}
 		r.Name = c.Next.Name
 		r.ID = id(c.Next.ID)
 		r.Config = changed(r.Config, map[string]string{config.CleanupSuspendedKey: "true"}, nil)

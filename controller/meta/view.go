@@ -73,6 +73,8 @@ func (e *execution) viewed(t NewTopic, settings map[string]string) (partitions, 
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Topic %s is internal and cannot be a view.", t.Name)
 	case source == nil:
 		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "The source of the view, topic %s, does not exist.", name)
+	case e.image.Seeding(source):
+		return nil, e.image.checkNotSeeding(source)
 	case source.IsView():
 		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "Topic %s is a view itself: create a view of %s that combines both filters.",
 			name, e.image.Source(source).Name)

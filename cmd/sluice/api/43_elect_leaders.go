@@ -44,6 +44,9 @@ func (b *Broker) electLeaders(r *Request) {
 			if t.IsView() {
 				continue // its source is among them
 			}
+			if img.Seeding(t) {
+				continue
+			}
 			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: t.Name, Partitions: numbers(len(t.Partitions))})
 		}
 	}

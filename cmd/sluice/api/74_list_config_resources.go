@@ -57,7 +57,9 @@ func configResourceNames(img *meta.Image, kind kmsg.ConfigResourceType) []string
 		names = img.ClientMetricsNames()
 	case kmsg.ConfigResourceTypeTopic:
 		for t := range img.Topics() {
-			names = append(names, t.Name)
+			if !img.Seeding(t) {
+				names = append(names, t.Name)
+			}
 		}
 	}
 	return names

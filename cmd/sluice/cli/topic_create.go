@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/controller/config"
@@ -82,6 +83,8 @@ func (e *env) topicCreate(o topicCreate, names []string) (err error) {
 				made = append(made, r.Topic)
 			case errors.Is(r.Err, kerr.TopicAlreadyExists) && o.ifMissing:
 				e.say("topic %s already exists", r.Name)
+			case errors.Is(r.Err, kerr.TopicAlreadyExists) && isUnlisted(ctx, c, r.Name): // The broker says why, as for a restore.
+				errs = append(errs, r.Err)
 			case errors.Is(r.Err, kerr.TopicAlreadyExists):
 				errs = append(errs, failf(exitConflict, "topic %q already exists; pass --if-not-exists, or inspect "+
 					"it with: sluice topic describe %s", r.Name, shellArg(r.Name)))
@@ -99,6 +102,14 @@ func (e *env) topicCreate(o topicCreate, names []string) (err error) {
 		}
 		return errors.Join(append(errs, show(e, o.form, topicListing(), made))...)
 	})
+}
+
+// isUnlisted reports whether the metadata lacks a topic.
+func isUnlisted(ctx context.Context, c *client, name string) bool {
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	found, err := c.service().Admin.ListTopicsWithInternal(ctx, name)
+	return err == nil && errors.Is(found[name].Err, kerr.UnknownTopicOrPartition)
 }
 
 func (e *env) saidCreated(r topics.Created, dryRun bool) {

@@ -99,7 +99,7 @@ func (s *Service) Describe(topics []string) remotestorage.Broker {
 func (s *Service) tieredTopics(names []string) map[string]int32 {
 	img, tiered := s.Controller.Image(), make(map[string]int32)
 	add := func(t *meta.Topic) {
-		if t != nil && t.Config[config.RemoteEnableKey] == "true" {
+		if t != nil && t.Config[config.RemoteEnableKey] == "true" && !img.Seeding(t) {
 			tiered[t.Name] = int32(len(t.Partitions))
 		}
 	}
