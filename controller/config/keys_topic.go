@@ -263,7 +263,7 @@ var topicKeys = []Key{
 	{
 		Name: CleanupSuspendedKey, Type: Bool, Default: "false", Ours: true, FeatureLevel: 12,
 		Doc: "If true, neither retention nor compaction deletes a record of the topic. Uploaded segments still leave the disks. " +
-			"`sluice topic restore` sets it, so that you can check the settings first.",
+			"`sluice topic restore` sets it, so that you can check the settings first. Only the value false removes it.",
 	},
 	{
 		Name: "sluice.compression.validate", Type: Bool, Default: "true", Ours: true, FeatureLevel: 2,

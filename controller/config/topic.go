@@ -207,7 +207,8 @@ func (t *Topic) StoreConfig(id kafkaproto.PartitionID) store.Config {
 	}
 	if t.CleanupSuspended { // The policy stays, because it decides what the bucket holds.
 		c.RetentionBytes, c.RetentionAge = -1, -1
-		c.MinCompactionLag, c.MaxCompactionLag = math.MaxInt64, 0
+		c.CompactionSuspended = true
+		c.MaxCompactionLag = 0
 	}
 	return c
 }

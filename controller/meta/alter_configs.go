@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -30,7 +31,7 @@ func (e *execution) alterConfigs(c AlterConfigs) Result {
 		if copies[resource{r.Type, r.Name}] > 1 {
 			row.Err = kafkaproto.Faultf(kerr.InvalidRequest, "Each resource must appear at most once.")
 		} else if record, row.Err = e.alter(r, c.Replace); row.Err == nil {
-			row.Err = e.checkMirroredSettings(r, record)
+			row.Err = cmp.Or(e.checkMirroredSettings(r, record), e.checkSuspension(r))
 		}
 		if g, ok := record.(groupConfigRecord); ok && row.Err == nil {
 			record, row.Err = chargeGroupConfig(e, c.User, c.UserLimit, g)
@@ -113,6 +114,9 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 		return nil, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.",
 			r.Name)
 	}
+	if err := e.image.checkNotSeeding(t); err != nil {
+		return nil, err
+	}
 	if r.IfVersion > 0 && r.IfVersion != t.Version {
 		return nil, kafkaproto.Faultf(kerr.InvalidUpdateVersion,
 			"topic %s is at version %d, the change expected %d", t.Name, t.Version, r.IfVersion)
@@ -125,9 +129,7 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if value, ok := t.Config[config.CleanupSuspendedKey]; ok && replace && next[config.CleanupSuspendedKey] == "" {
-		next[config.CleanupSuspendedKey] = value // only a request that names the key ends the suspension
-	}
+	settleSuspension(t.Config, next, replace)
 	if err := e.checkTiering(t.Name, t.Config, next); err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ func creationError(t *testing.T, m *machine, name string) error {
 
 // topicRestoreSteps returns the three steps that restore a deleted topic under the name new.orders.
 func topicRestoreSteps(t *testing.T, m *machine) (steps []ChangeTopicRestore) {
-	checkErr(t, "create", creationError(t, m, "orders"), "")
+	m.do(t, CreateTopics{Topics: []NewTopic{{Name: "orders", Partitions: 2, Replication: 3}}, User: "User:ada", UserLimit: 1 << 20})
 	records, err := m.image.TopicRecords([]string{"orders"}, nil)
 	checkErr(t, "records", err, "")
 	next := TopicRestore{ID: kafkaproto.TopicID{1, 2, 3}, Source: m.image.Topic("orders").ID}
@@ -58,7 +58,23 @@ func TestTopicRestoreTakesItsStepsOnce(t *testing.T) {
 	if !m.image.Seeding(topic) || m.image.RestoreUsing(source) == nil || len(topic.Partitions[1].Replicas) != 3 {
 		t.Errorf("the topic is %+v, and the restores are %+v", topic, m.image.RunningTopicRestores())
 	}
-	checkErr(t, "an early deletion", deletionError(t, m, TopicRef{Name: topic.Name}), "POLICY_VIOLATION")
+	if topic.user != "" {
+		t.Errorf("the copy is charged to %s", topic.user)
+	}
+
+	grow := CreatePartitions{Topics: []GrowTopic{{Name: topic.Name, Count: 3}}}
+	move := AlterPartitionReassignments{Partitions: []ReassignPartition{{Topic: topic.Name, Replicas: []kafkaproto.NodeID{1}}}}
+	view := NewTopic{Name: "view", Partitions: -1, Replication: -1}
+	view.Config = []ConfigValue{{config.ViewSource, &topic.Name}, {config.ViewFilter, new("key = 'a'")}}
+	for what, err := range map[string]error{
+		"a deletion":     deletionError(t, m, TopicRef{Name: topic.Name}),
+		"a setting":      m.setOn(t, ResourceTopic, topic.Name, config.CleanupSuspendedKey, "false"),
+		"a partition":    m.do(t, grow).(CreatePartitionsResult).Topics[0].Err,
+		"a reassignment": m.do(t, move).(PartitionsReassigned).Partitions[0].Err,
+		"a view":         m.do(t, CreateTopics{Topics: []NewTopic{view}}).(CreateTopicsResult).Topics[0].Err,
+	} {
+		checkErr(t, what, err, "POLICY_VIOLATION")
+	}
 
 	m.do(t, steps[2])
 	m.rejects(t, ChangeTopicRestore{Next: steps[2].Next, Cancel: true}, kerr.InvalidUpdateVersion)
@@ -75,6 +91,31 @@ func TestTopicRestoreTakesItsStepsOnce(t *testing.T) {
 	checkErr(t, "delete", deletionError(t, m, TopicRef{Name: topic.Name}), "")
 	if r := m.image.TopicRestore(topic.Name); r != nil {
 		t.Errorf("the restore outlives its topic: %+v", r)
+	}
+}
+
+func TestOnlyFalseEndsTheSuspension(t *testing.T) {
+	const key = config.CleanupSuspendedKey
+	m := backupMachine(t, 1, 2, 3)
+	m.do(t, setLevel(int16(feature.Level12), FeatureUpgrade))
+	checkErr(t, "create", creationError(t, m, "orders"), "")
+
+	for _, c := range []struct {
+		replace    bool
+		op         AlterOp
+		err, value string
+	}{
+		{op: AlterOp{Name: key, Op: OpDelete}, err: "POLICY_VIOLATION", value: "true"},
+		{op: AlterOp{Name: "retention.ms", Value: new("5")}, replace: true, value: "true"},
+		{op: AlterOp{Name: key, Value: new("FALSE")}},
+		{op: AlterOp{Name: key, Value: new("false")}, replace: true},
+	} {
+		checkErr(t, "suspend", m.setOn(t, ResourceTopic, "orders", key, "true"), "")
+		cmd := AlterConfigs{Replace: c.replace, Resources: []AlterResource{{Type: ResourceTopic, Name: "orders", Ops: []AlterOp{c.op}}}}
+		checkErr(t, c.op.Name, m.do(t, cmd).(AlterConfigsResult).Resources[0].Err, c.err)
+		if got := m.image.Topic("orders").Config[key]; got != c.value {
+			t.Errorf("%+v: the setting is %q", c, got)
+		}
 	}
 }
 

@@ -243,6 +243,23 @@ func TestTombstonesExpireAfterInterruptedVerification(t *testing.T) {
 	}
 }
 
+// The tombstones already have their delete horizon, so no lag would keep them.
+func TestTombstonesOutlastASuspension(t *testing.T) {
+	r := newRestartedLog(t)
+	r.fill("d", 40, "")
+	r.fill("g", 20, "x")
+	r.clean()
+
+	for _, suspended := range []bool{true, false} {
+		r.cfg.CompactionSuspended = suspended
+		r.l.SetConfig(r.cfg)
+		r.idle()
+		if left := r.nulls(); (left == 40) != suspended {
+			t.Errorf("suspended %t: %d of 40 tombstones are left", suspended, left)
+		}
+	}
+}
+
 func TestTombstonesExpireAfterLongerMinLag(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		r := newRestartedLog(t)

@@ -58,7 +58,8 @@ func (l cleanerLog) Policy() cleaner.Policy {
 	c := l.config.Load()
 	rollsEarly := l.rollBytes(c) < c.segmentLimit() // short of space, so compacted without the cleaner's backoff
 	return cleaner.Policy{
-		Compact: c.Compact && allowed && timeKnown, Pinned: l.list.Pinned(), Urgent: rollsEarly, MinCleanableRatio: c.MinCleanableRatio,
+		Compact: c.Compact && !c.CompactionSuspended && allowed && timeKnown,
+		Pinned:  l.list.Pinned(), Urgent: rollsEarly, MinCleanableRatio: c.MinCleanableRatio,
 		MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag, DeleteRetention: c.DeleteRetention,
 		SegmentBytes: int(c.segmentLimit()), IndexBytes: c.IndexBytes, Keys: c.Keys, Output: l.segmentOptions(segment.Cleaned),
 	}

@@ -28,6 +28,9 @@ type Config struct {
 	FileDeleteDelay   time.Duration // file.delete.delay.ms; 0: at once
 	MinCleanableRatio float64       // min.cleanable.dirty.ratio; 0.5, negative: 0
 
+	// CompactionSuspended keeps the cleaner out of a compacted log.
+	CompactionSuspended bool
+
 	// Strict means that only synced bytes may become visible (rulings 2, 12).
 	Strict bool
 	// FlushMessages and FlushInterval bound the unsynced window of a relaxed log; 0: no bound.

@@ -118,7 +118,7 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 	if topics := withoutCleanup(img); len(topics) > 0 {
 		all = append(all, host.Problem{
 			Kind: "cleanup_suspended", Text: "retention and compaction are suspended, as after a restore", Topics: topics,
-			Remedy: fmt.Sprintf(`check the settings, then run "sluice topic alter TOPIC --unset %s"`, config.CleanupSuspendedKey),
+			Remedy: fmt.Sprintf(`check the settings, then run "sluice topic alter TOPIC -c %s=false"`, config.CleanupSuspendedKey),
 		})
 	}
 	if topics := withoutBackup(img); n.bucket.store != nil && len(topics) > 0 {
@@ -142,7 +142,7 @@ func closedQueues(img *meta.Image) (topics []string) {
 
 func withoutCleanup(img *meta.Image) (topics []string) {
 	for t := range img.Topics() {
-		if t.Config[config.CleanupSuspendedKey] == "true" && !img.Seeding(t) {
+		if t.Config[config.CleanupSuspendedKey] == "true" && !img.Seeding(t) && img.Mirrored(t.Name) == nil { // A copy follows its source.
 			topics = append(topics, t.Name)
 		}
 	}

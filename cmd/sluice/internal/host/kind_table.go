@@ -217,7 +217,7 @@ var sections = []struct {
 			Remedy: "Set `remote.storage.enable=true` on the topic."},
 		{Name: "cleanup_suspended", Severity: Warning, Readers: Public, Page: "backup-and-migration/backup",
 			Cause:  "A restored topic has `sluice.cleanup.suspended=true`, so it only grows.",
-			Remedy: "Check its retention, and unset that setting."},
+			Remedy: "Check its retention, and set that setting to `false`."},
 		{Name: "restore_running", Severity: Error, Readers: Public, Page: "backup-and-migration/backup", Blocks: OwnRestart,
 			Cause:  "A [restore](../backup-and-migration/backup.md) is in progress. Any client may see this.",
 			Remedy: "Wait; `sluice cluster restore` shows its progress."},

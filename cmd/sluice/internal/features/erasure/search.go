@@ -141,7 +141,7 @@ func (p *page) compaction(partition int32, place string, passes int64, delay tim
 	case p.env.Gate.Unconfirmed():
 		f = needsAction(partition, place, "the settings are unconfirmed; run sluice cluster confirm-settings")
 	case p.settings.CleanupSuspended:
-		f = needsAction(partition, place, "compaction is suspended; unset "+config.CleanupSuspendedKey)
+		f = needsAction(partition, place, "compaction is suspended; set "+config.CleanupSuspendedKey+"=false")
 	case p.result.Deadline:
 		f.WithinMs = passes*(p.settings.MaxCompactionLag.Milliseconds()+cleaner.Backoff.Milliseconds()) + delay.Milliseconds()
 	}

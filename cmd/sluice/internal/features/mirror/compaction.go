@@ -118,6 +118,10 @@ func (all describedSettings) allowCompaction(local store.Config) bool {
 		ms, err := strconv.ParseInt(*setting.Value, 10, 64)
 		return err != nil || min(ms, maxMillis) > d.Milliseconds()
 	}
+	if suspended := all[config.CleanupSuspendedKey].Value; suspended != nil && *suspended == "true" {
+		return false
+	}
+
 	policy, found := all["cleanup.policy"]
 	return found && strings.Contains(*policy.Value, "compact") &&
 		!keepsLonger("min.compaction.lag.ms", local.MinCompactionLag) && !keepsLonger("delete.retention.ms", local.DeleteRetention)

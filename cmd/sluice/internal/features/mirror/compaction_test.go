@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/store"
 )
@@ -26,6 +28,11 @@ func TestCopyCompactsOnlyWhatItsSourceMay(t *testing.T) {
 		}
 		if got := source.allowCompaction(local); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
+		}
+
+		source["sluice.cleanup.suspended"] = kmsg.DescribeConfigsResponseResourceConfig{Value: new("true")}
+		if source.allowCompaction(local) {
+			t.Errorf("%+v: the copy of a suspended topic may be compacted", c)
 		}
 	}
 }

@@ -40,6 +40,7 @@ func TestTopicSettingsFollow(t *testing.T) {
 		minInSync + "~3":                                                 "map[min.insync.replicas:3] []",
 		"sluice.leader.racks=a,b":                                        "map[] []",
 		"sluice.leader.racks~a":                                          "map[] []",
+		"sluice.cleanup.suspended=false":                                 "map[] []",
 		"retention.ms~5":                                                 "map[retention.ms:5] []",
 		"retention.ms~5 retention.policy=acked":                          "map[retention.policy:acked] []",
 		"retention.ms=5 retention.policy=acked":                          "map[retention.ms:5 retention.policy:acked] []",

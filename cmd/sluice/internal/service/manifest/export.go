@@ -22,8 +22,10 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
-// localSettings refer to the brokers or topic ids of one cluster, so they are not exported.
-var localSettings = []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "mirror.source.topic.ids"}
+// localSettings refer to the brokers, the topic ids or a restore of one cluster, so they are not exported.
+var localSettings = []string{
+	"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "mirror.source.topic.ids", config.CleanupSuspendedKey,
+}
 
 // Export returns the named sections of a cluster's manifest. It includes the topics that the client may describe.
 func Export(ctx context.Context, c Cluster, sections []string) ([]byte, error) {
