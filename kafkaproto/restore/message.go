@@ -50,6 +50,10 @@ type Request struct {
 	// Topic is the name of a topic in the backup, and As that of the new topic if it differs.
 	Topic string `json:"topic,omitempty"`
 	As    string `json:"as,omitempty"`
+	// TopicID is that of an earlier Report. The request then fails unless that restore is still running or has finished.
+	TopicID string `json:"topic_id,omitempty"`
+	// NoPositions restores a topic without the positions of its groups.
+	NoPositions bool `json:"no_positions,omitempty"`
 }
 
 // Response is the response to RestoreCluster, version 0.
@@ -63,13 +67,15 @@ type Response struct {
 // Report is a plan or the status of a restore. Only a plan and a finished restore have partitions.
 type Report struct {
 	Status
+	// TopicID is the id of the new topic, once its restore has started.
+	TopicID    string      `json:"topic_id,omitempty"`
 	Partitions []Partition `json:"partitions"`
 	// Leaderless counts the partitions of a finished restore that have no leader yet.
 	Leaderless int `json:"leaderless"`
 	// Backups is the result of List, oldest first.
 	Backups []Listed `json:"backups,omitempty"`
 	// Choices are the result of a PlanTopic that names no backup, newest first. If none of them precedes a deletion of
-	// the topic, the report has nothing else.
+	// the topic, or if its name is taken, the report has nothing else.
 	Choices []Choice `json:"choices,omitempty"`
 }
 

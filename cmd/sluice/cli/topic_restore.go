@@ -19,6 +19,8 @@ import (
 // shownRanges is how many partitions the table of backups shows.
 const shownRanges = 3
 
+const chooseBackup = "topic %s exists; choose a backup from before the mistake, and pass it with --backup and --as"
+
 type topicRestoreFlags struct {
 	req                 restore.Request
 	form, backup        string
@@ -37,7 +39,8 @@ the cluster keeps the objects. The cluster continues if this command is interrup
 The default backup is the newest one from before the topic's deletion. For a topic that still exists, --dry-run lists
 the backups with the offsets that each brings back.
 
-Retention and compaction of the new topic wait until you unset its sluice.cleanup.suspended.
+With --as, the groups keep their positions in the live topic, and get those of the backup in the new one.
+Retention and compaction of the new topic wait until you set its sluice.cleanup.suspended to false.
 See "sluice docs backup-and-migration/backup".`,
 		Example: `  sluice topic restore orders --yes
   sluice topic restore orders --dry-run
@@ -53,6 +56,7 @@ See "sluice docs backup-and-migration/backup".`,
 	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be restored, and change nothing")
 	f.StringVar(&o.backup, "backup", "", "use the backup with this number, or the last one until this time; -10m needs --dry-run")
 	f.StringVar(&o.req.As, "as", "", "give the restored topic this name")
+	f.BoolVar(&o.req.NoPositions, "no-positions", false, "with --as, give no group a position in the new topic")
 	f.BoolVar(&o.req.AcceptLoss, "accept-loss", false, "continue although uploaded objects are missing or corrupt")
 	f.BoolVar(&o.cancel, "cancel", false, "undo a restore that has not finished; its objects are then no longer kept")
 	outputFlag(cmd, &o.form, formTable)
@@ -63,8 +67,10 @@ See "sluice docs backup-and-migration/backup".`,
 			return usagef("--backup is empty: use a number from --dry-run, or a time")
 		case o.req.As == "" && f.Changed("as"):
 			return usagef("--as is empty: give the name of the new topic")
-		case o.cancel && (o.dryRun || o.req.AcceptLoss || o.backup != ""):
-			return usagef("--cancel cannot be combined with --dry-run, --accept-loss or --backup")
+		case o.req.NoPositions && o.req.As == "":
+			return usagef("--no-positions needs --as, because the topic's own consumers would skip or repeat its records")
+		case o.cancel && (o.dryRun || o.req.AcceptLoss || o.req.NoPositions || o.backup != ""):
+			return usagef("--cancel cannot be combined with --dry-run, --accept-loss, --no-positions or --backup")
 		}
 
 		if err := cmp.Or(meta.CheckTopicName(args[0]), meta.CheckTopicName(cmp.Or(o.req.As, args[0]))); err != nil {
@@ -109,9 +115,9 @@ func (e *env) restoreTopic(c *client, o topicRestoreFlags) error {
 
 	switch {
 	case report.Stage == restore.Done:
-		e.say(`retention and compaction wait: check the settings, then run "sluice topic alter %s --unset %s"`, name, config.CleanupSuspendedKey)
+		e.say(`retention and compaction wait: check the settings, then run "sluice topic alter %s -c %s=false"`, name, config.CleanupSuspendedKey)
 	case report.Backup.Sequence == 0:
-		e.say("topic %s exists; choose a backup from before the mistake, and pass it with --backup and --as", o.req.Topic)
+		e.say(chooseBackup, o.req.Topic)
 	}
 	return err
 }
@@ -124,7 +130,14 @@ func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Re
 		}
 	}
 
-	if report.Stage == "" && report.Backup.Sequence != 0 {
+	switch {
+	case o.yes:
+	case report.Stage != "": // It is running, so there is nothing to confirm, unless it ends meanwhile.
+		req.TopicID = report.TopicID
+	case report.Backup.Sequence == 0:
+		writeChoices(e.stderr, report, false)
+		return report, failf(exitConflict, chooseBackup, req.Topic)
+	default:
 		writeTopicRestore(e.stderr, name, report, false)
 		if _, err := e.confirmWith("The objects are kept only once you confirm. ", "restore", []string{"topic " + name}, false, false); err != nil {
 			return report, err
@@ -137,6 +150,7 @@ func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Re
 
 	e.say("restoring topic %s from backup %d; its objects stay until that ends", name, report.Backup.Sequence)
 	req.Action = restore.DescribeTopic
+	req.TopicID = report.TopicID
 	if report, err = e.followRestore(c, req, report); err != nil && codeOf(err) != exitNotFound {
 		err = fmt.Errorf("the restore has not finished; the cluster keeps trying, and this command can be repeated: %w", err)
 	}

@@ -5,7 +5,7 @@
 //	                    takes the steps of a restore    restorer.go, stage.go, cancel.go
 //	                    plans a restore                 plan.go, scan.go, resolve.go, removal.go, positions.go
 //	                    undoes later deletions          earlier.go, join.go, patch.go
-//	                    restores one topic              topic_restorer.go, topic_plan.go, topic_copy.go
+//	                    restores one topic              topic_restorer.go, topic_plan.go, topic_copy.go, topic_positions.go
 //	group coordinator   reads and writes positions      groups.go
 //	every broker        seeds its replicas              seeder.go, topic_seeders.go
 //	                    reads the aged backup           aged.go
@@ -41,7 +41,8 @@
 //	    it shows as deleted has therefore waited for that delay, whichever nodes have restarted since.
 //	R17 A restored topic has a new id and its own copy of each object. Until its restore ends, nothing deletes an object of
 //	    either id or a backup. R3 to R5 and R15 hold for it.
-//	R18 The restore of a topic only adds: it changes no existing topic, object, position or setting.
+//	R18 The restore of a topic only adds: it changes no existing topic, object, position or setting. Beside a live
+//	    topic it recreates no group.
 //	R19 Each attempt to copy a topic first commits a version, and names its manifests by that. Whatever an earlier attempt
 //	    still writes is garbage to the topic's first leader.
 //

@@ -213,6 +213,8 @@ type planner struct {
 	notes  notes
 	// brokerDefaults are the values of removalSettings on each of its brokers.
 	brokerDefaults []map[string]string
+	// reportedDefaults, unless nil, are those values as the brokers have reported them, merged like those of a backup.
+	reportedDefaults map[string]string
 }
 
 // newPlanner takes the cluster-wide settings that apply after the restore.

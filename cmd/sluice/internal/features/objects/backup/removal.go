@@ -78,7 +78,11 @@ func (p *planner) keepDefaults(t *meta.Topic, settings map[string]string) {
 		_, overridden := t.Config[key]
 		now, _ := p.layers.TopicText(key, nil)
 		differs := now != was || slices.ContainsFunc(p.brokerDefaults, func(d map[string]string) bool { return d[key] != was })
-		if known && !overridden && inherits(t, key) && (differs || dedicated) {
+		pins := differs || dedicated
+		if p.reportedDefaults != nil {
+			pins = p.reportedDefaults[key] != was
+		}
+		if known && !overridden && inherits(t, key) && pins {
 			settings[key] = was
 			origin := "the old cluster's default"
 			if p.ofTopic {

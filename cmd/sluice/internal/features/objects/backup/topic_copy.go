@@ -138,6 +138,9 @@ func (c *topicCopy) copyOne(ctx context.Context, o sourceObject) error {
 
 	tp := kafkaproto.TopicPartition{Topic: c.plan.wish.topic, Partition: o.partition}
 	subject := fmt.Sprintf("%s (offsets %s)", tp, offsetRange(o.Base, o.Next))
+	if c.plan.found[o.partition].pointer.State != bucket.Tiered { // Its replicas must download every object.
+		return blockedf("the object of %s is corrupt: %v; put it back, because a compacted topic cannot be restored in part", subject, err)
+	}
 	if !c.plan.wish.acceptLoss {
 		return blockedf("the object of %s is corrupt: %v; put it back, or pass --accept-loss", subject, err)
 	}

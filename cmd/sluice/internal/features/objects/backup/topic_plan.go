@@ -22,6 +22,7 @@ type topicWish struct {
 	sequence    int64
 	topic, name string // in the backup and afterwards
 	acceptLoss  bool
+	noPositions bool
 }
 
 // topicPlan is a plan with one topic, which has its name of the backup.
@@ -32,6 +33,8 @@ type topicPlan struct {
 	found map[int32]*stored
 	// queues are the groups whose settings come back.
 	queues []string
+	// withheld are the groups that have left the live topic since the backup.
+	withheld []string
 }
 
 // openOwn reads one of the cluster's backups. It also supplies the positions, because the output of the topic's consumers
@@ -71,6 +74,9 @@ func (s *Service) newTopicPlan(ctx context.Context, img *meta.Image, wish topicW
 	}
 
 	p := &topicPlan{planner: newPlanner(src, img, s.o.Config.Static(), img.BrokerConfig("")), wish: wish, was: t, found: found[t.ID]}
+	live := s.collectGroups(ctx, img)
+	p.withheld = src.withholdPositions(img, live, t.ID, wish.noPositions)
+	p.reportedDefaults, _ = live.defaults.merge(s.o.Config.Static(), img)
 	return p, p.complete(found)
 }
 
@@ -95,6 +101,7 @@ func (p *topicPlan) complete(found contents) error {
 		p.notes.change("topics to which the ACLs and schemas of the old name do not apply", p.wish.name)
 	}
 	p.addPositions(found)
+	p.noteGroups()
 
 	p.summarizeTopics()
 	return nil

@@ -24,13 +24,14 @@ func (s *Service) handleTopic(ctx context.Context, img *meta.Image, actor audit.
 	}
 
 	r := img.TopicRestore(name)
-	started := r != nil && r.Origins[0] == req.Topic
+	started := r != nil && r.Origins[0] == req.Topic && (req.TopicID == "" || req.TopicID == r.ID.String())
+	follows := req.Action == restore.DescribeTopic || req.TopicID != ""
 	switch {
 	case req.Action == restore.CancelTopic:
 		return report, s.cancelTopic(ctx, r, name)
-	case req.Action == restore.DescribeTopic && !started:
-		return report, kafkaproto.Faultf(kerr.ResourceNotFound, "topic %s is not being restored; the restore was cancelled, or the topic deleted", name)
-	case req.Action == restore.DescribeTopic:
+	case follows && !started:
+		return report, kafkaproto.Faultf(kerr.ResourceNotFound, "this restore of topic %s was cancelled, or the topic deleted", name)
+	case req.Action == restore.DescribeTopic || (follows && r.Stage == restore.Done):
 		return s.topicReport(img, r), nil
 	case started && r.Stage != restore.Done:
 		return s.rejoinTopic(ctx, img, r, req)
@@ -51,7 +52,7 @@ func (s *Service) beginTopic(ctx context.Context, img *meta.Image, actor audit.A
 		return report, ctx.Err()
 	}
 
-	wish := topicWish{topic: req.Topic, name: cmp.Or(req.As, req.Topic), acceptLoss: req.AcceptLoss}
+	wish := topicWish{topic: req.Topic, name: cmp.Or(req.As, req.Topic), acceptLoss: req.AcceptLoss, noPositions: req.NoPositions}
 	can := permissions{authorizer: s.o.Authorizer, actor: actor}
 	can.needCreate(wish.topic) // before the choices, which describe the topic
 	if can.denial != nil {
@@ -87,10 +88,11 @@ func (s *Service) beginTopic(ctx context.Context, img *meta.Image, actor audit.A
 	next := meta.TopicRestore{Source: p.was.ID}
 	next.TopicRestoreState = meta.TopicRestoreState{Version: 1, Status: p.status, Name: wish.name, Origins: p.origins(), AcceptLoss: wish.acceptLoss}
 	next.Stage = restore.Loading
+	next.NoPositions = wish.noPositions
 	if next.ID, err = kafkaproto.NewTopicID(s.o.Random); err != nil {
 		return report, err
 	}
-	return restore.Report{Status: next.Status}, s.submitChange(ctx, meta.ChangeTopicRestore{Next: next})
+	return s.topicReport(img, &next), s.submitChange(ctx, meta.ChangeTopicRestore{Next: next})
 }
 
 // checkFree fails unless a restore can create a topic with this name.
@@ -120,6 +122,9 @@ func (s *Service) rejoinTopic(ctx context.Context, img *meta.Image, r *meta.Topi
 				r.Name, r.Backup.Sequence)
 		}
 	}
+	if req.NoPositions && !r.NoPositions {
+		return restore.Report{}, blockedf("topic %s is being restored with the positions of its groups; pass another name with --as", r.Name)
+	}
 	if req.Action == restore.PlanTopic || (r.Problem == "" && (r.AcceptLoss || !req.AcceptLoss)) {
 		return s.topicReport(img, r), nil
 	}
@@ -128,7 +133,7 @@ func (s *Service) rejoinTopic(ctx context.Context, img *meta.Image, r *meta.Topi
 	next.Version++
 	next.Problem, next.Blocked = "", false
 	next.AcceptLoss = r.AcceptLoss || req.AcceptLoss
-	return restore.Report{Status: next.Status}, s.submitChange(ctx, meta.ChangeTopicRestore{Next: next})
+	return s.topicReport(img, &next), s.submitChange(ctx, meta.ChangeTopicRestore{Next: next})
 }
 
 // cancelTopic needs no broker to be up, because the id of the topic is never used again.
@@ -143,7 +148,7 @@ func (s *Service) cancelTopic(ctx context.Context, r *meta.TopicRestore, name st
 }
 
 func (s *Service) topicReport(img *meta.Image, r *meta.TopicRestore) restore.Report {
-	report := restore.Report{Status: r.Status}
+	report := restore.Report{Status: r.Status, TopicID: r.ID.String()}
 	if r.Stage == restore.Done {
 		report.Partitions = partitionsOf(&meta.RestoredTopic{Name: r.Name, Seeds: r.Seeds})
 		report.Leaderless = s.leaderless(img.TopicByID(r.ID))

@@ -199,6 +199,7 @@ func (s *Service) ownershipProblem() error {
 // begin plans while the objects are pinned, and commits a version that gives this attempt its own names (R19).
 func (j *topicJob) begin(ctx context.Context) (*topicCopy, error) {
 	wish := topicWish{sequence: j.state.Backup.Sequence, topic: j.state.Origins[0], name: j.state.Name, acceptLoss: j.state.AcceptLoss}
+	wish.noPositions = j.state.NoPositions
 	p, err := j.s.newTopicPlan(ctx, j.s.o.Controller.Image(), wish)
 	if err != nil {
 		return nil, err
@@ -249,6 +250,8 @@ func (j *topicJob) writePositions(ctx context.Context, img *meta.Image) error {
 	if err != nil {
 		return err
 	}
+
+	src.withholdPositions(img, s.collectGroups(ctx, img), j.state.Source, j.state.NoPositions)
 
 	topics := []meta.RestoredTopic{{Name: j.state.Origins[0], Seeds: j.state.Seeds}}
 	found, err := s.seededEpochs(ctx, src, topics, func(kafkaproto.TopicID) kafkaproto.TopicID { return j.state.ID })
