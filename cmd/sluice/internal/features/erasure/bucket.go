@@ -124,7 +124,7 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 	err := p.Objects.List(ctx, "topics/", func(item bucket.Item) error {
 		o, isData := parseObject(item)
 		img := p.env.Controller.Image()
-		if t := img.TopicByID(o.where.Topic); isData && (t == nil || p.isCopy(img, t)) {
+		if t := img.TopicByID(o.where.Topic); isData && (t == nil || p.sharesRecords(img, t)) {
 			objects = append(objects, o)
 		}
 		return nil

@@ -11,7 +11,10 @@ import (
 	"github.com/sluicelog/sluice/log/remote"
 )
 
-const inCopy = "restored copy"
+const (
+	inCopy   = "restored copy"
+	inOrigin = "source of this copy"
+)
 
 // isRelated reports whether the topic has one of some names, or was restored from a topic that had.
 func (p *page) isRelated(names ...string) bool {
@@ -25,6 +28,14 @@ func (p *page) isRelated(names ...string) bool {
 func (p *page) isCopy(img *meta.Image, t *meta.Topic) bool {
 	r := img.TopicRestore(t.Name)
 	return t.ID != p.topic.ID && r != nil && p.isRelated(r.Origins...)
+}
+
+// isOrigin reports whether this topic was restored from another one, or from an earlier one with that name.
+func (p *page) isOrigin(t *meta.Topic) bool { return t.ID != p.topic.ID && p.isRelated(t.Name) }
+
+// sharesRecords reports whether a restore of another topic could bring back this one's records.
+func (p *page) sharesRecords(img *meta.Image, t *meta.Topic) bool {
+	return p.isCopy(img, t) || p.isOrigin(t)
 }
 
 // noteRestores adds the copies that a search of objects cannot clear. Only an administrator learns their names.
@@ -41,11 +52,13 @@ func (p *page) noteRestores() {
 	}
 
 	for t := range img.Topics() {
-		switch {
+		switch tiered := t.Config[config.RemoteEnableKey] == "true"; {
+		case p.isOrigin(t) && tiered && !p.Administrator:
+			p.add(needsAction(0, inOrigin, needsAlter))
 		case !p.isCopy(img, t):
 		case !p.Administrator:
 			p.add(needsAction(0, "restored copies", needsAlter))
-		case t.Config[config.RemoteEnableKey] != "true":
+		case !tiered:
 			p.add(needsAction(0, inCopy, "topic "+t.Name+" is searched only while it is tiered; tier it, or delete it"))
 		}
 	}
@@ -59,16 +72,21 @@ func (p *page) searchCopy(ctx context.Context, o object) bool {
 		r := img.RestoreUsing(o.where.Topic)
 		return r != nil && r.ID == o.where.Topic
 	}
-	if !p.Administrator || !p.isCopy(img, t) || !p.due(ctx, 0, ownerlessStep+o.Key) {
+	if !p.Administrator || !p.sharesRecords(img, t) || !p.due(ctx, 0, ownerlessStep+o.Key) {
 		return true
 	}
 
-	s := scan{page: p, like: needsAction(0, inCopy, "erase the key in topic "+t.Name+" too, or delete that topic"), foreign: true}
+	place := inCopy
+	if p.isOrigin(t) {
+		place = inOrigin
+	}
+
+	s := scan{page: p, like: needsAction(0, place, "erase the key in topic "+t.Name+" too, or delete that topic"), foreign: true}
 	err := remote.ScanItem(ctx, p.Objects, o.where, o.name, o.Size, s.visitor(ctx))
 	if errors.Is(err, bucket.ErrNotFound) { // Its records may be in a later object, which the next page lists.
 		p.result.Next = p.last
 	} else if err != nil {
-		p.doubt(0, inCopy, "topic "+t.Name+": "+err.Error())
+		p.doubt(0, place, "topic "+t.Name+": "+err.Error())
 	}
 	return true
 }

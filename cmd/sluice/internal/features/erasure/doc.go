@@ -10,7 +10,7 @@
 //	E4  An object does not name its topic, so one without a topic may belong to an earlier topic of the same name. It is
 //	    a finding only if it has a value of a key, or cannot be searched, and no backup gives it another name.
 //	E5  A key with a JSON Schema is compared by value, so each of its spellings is a finding.
-//	E6  A restored copy of a topic is searched with it, and a running restore of it is a finding.
+//	E6  The objects of a topic's restored copies and of its source are searched with it. A running restore of it is a finding.
 //
 // It starts no goroutine.
 package erasure
