@@ -85,6 +85,9 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 	for _, lost := range request.Deletes {
 		w.Header().Add("Sluice-Deletes", strconv.QuoteToASCII(lost))
 	}
+	if request.Undo != "" {
+		w.Header().Set("Sluice-Undo", request.Undo)
+	}
 	if request.Incomplete != nil {
 		markIncomplete(w, request.Incomplete)
 	}

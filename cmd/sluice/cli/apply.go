@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -106,6 +107,8 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form strin
 				return err
 			}
 		}
+		tiered := slices.Compact(slices.Sorted(slices.Values(plan.Tiered)))
+		defer e.undoAdvice(c, tiered, objects.DeletedRecords)(tiered) // Also a failed plan may have changed their settings.
 		if err := plan.Apply(ctx); err != nil {
 			return err
 		}

@@ -121,8 +121,14 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 	}
 	var lost, tiered []string
 	_ = e.timed(func(ctx context.Context) error { // The change may be what repairs the cluster, so it does not depend on the check.
-		lost = loss.Estimate(ctx, c.service(), r, changes)
-		if len(lost) > 0 && !a.dryRun {
+		report := loss.Estimate(ctx, c.service(), r, changes)
+		lost = report.Lost
+		if len(lost) == 0 || a.dryRun {
+			return nil
+		}
+
+		tiered = report.Tiered
+		if len(tiered) == 0 { // The check may have failed.
 			tiered = loss.Tiered(ctx, c.service(), r)
 		}
 		return nil

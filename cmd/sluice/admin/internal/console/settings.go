@@ -133,24 +133,36 @@ func (s settingsPages) edit(r *request) (*dialog, error) {
 		if warning := resource.NoEffect(name, value); warning != "" && !r.has("inherit") {
 			c.warning = "The setting " + warning + "."
 		}
-		if strings.Contains(name, "retention") || strings.Contains(name, "cleanup.policy") {
-			if tiered := loss.Tiered(r.ctx, r.client, resource); len(tiered) > 0 {
-				c.warning += " Records that the new value does not retain are deleted."
-				c.adviseUndo(r, tiered[0], objects.DeletedRecords)
-			} else {
-				c.warning += " Records that the new value does not retain are deleted permanently."
-			}
+
+		var report loss.Report
+		rejected := settings.Alter(r.ctx, r.client, resource, changes, true)
+		if rejected == nil && !r.confirmed() {
+			report = loss.Estimate(r.ctx, r.client, resource, changes)
 		}
+		c.warnOfRetention(r, resource, name, report.Tiered)
 		if name == config.AckedGroupsKey && !r.has("inherit") {
 			c.warning += " " + settings.DeprecatedGroups(r.ctx, r.client, r.get("value"))
 		}
-		if err := settings.Alter(r.ctx, r.client, resource, changes, true); err != nil || r.confirmed() {
-			return c, err
-		}
-		for _, lost := range loss.Estimate(r.ctx, r.client, resource, changes) {
+		for _, lost := range report.Lost {
 			c.warning += " It deletes " + lost + "."
 		}
-		return c, nil
+		return c, rejected
 	}
 	return d, nil
+}
+
+// warnOfRetention says whether a setting deletes records permanently. Some tiered topics are known to lose records.
+func (c *change) warnOfRetention(r *request, resource settings.Resource, name string, tiered []string) {
+	retains := strings.Contains(name, "retention") || strings.Contains(name, "cleanup.policy")
+	if retains && len(tiered) == 0 {
+		tiered = loss.Tiered(r.ctx, r.client, resource)
+	}
+
+	switch {
+	case len(tiered) > 0:
+		c.warning += " Records that the new value does not retain are deleted. Only a tiered topic can get them back."
+		c.adviseUndo(r, objects.DeletedRecords, tiered...)
+	case retains:
+		c.warning += " Records that the new value does not retain are deleted permanently."
+	}
 }

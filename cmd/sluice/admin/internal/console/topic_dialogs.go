@@ -157,7 +157,7 @@ func purgeTopic(r *request) (*dialog, error) {
 		c.apply = func() error { return topics.ApplyTrim(r.ctx, r.client, shown.Trims) }
 		if topic.Tiered() {
 			c.warning = "This deletes " + plural(total, "record") + ". Records that arrive after this preview are kept."
-			c.adviseUndo(r, topic.Name, objects.DeletedRecords)
+			c.adviseUndo(r, objects.DeletedRecords, topic.Name)
 		}
 		return c, err
 	}}, err
@@ -184,7 +184,7 @@ func deleteTopic(r *request) (*dialog, error) {
 		}
 		if loss.Tiered() {
 			c.warning = "This deletes the following, with the offsets that groups have committed there."
-			c.adviseUndo(r, loss.Name, objects.DeletedTopic)
+			c.adviseUndo(r, objects.DeletedTopic, loss.Name)
 		}
 		if loss.Warning != "" {
 			c.warning = "This is an internal topic. If you delete it, " + loss.Warning + "."
@@ -196,9 +196,9 @@ func deleteTopic(r *request) (*dialog, error) {
 	}}, nil
 }
 
-// adviseUndo adds how to get back the records that a change deletes from a tiered topic.
-func (c *change) adviseUndo(r *request, topic string, mistake objects.Mistake) {
-	advice := objects.DescribeUndoWindow(r.ctx, r.client, topic).Advice(r.now, []string{topic}, mistake)
+// adviseUndo adds how to get back the records that a change deletes from tiered topics.
+func (c *change) adviseUndo(r *request, mistake objects.Mistake, tiered ...string) {
+	advice := objects.DescribeUndoWindow(r.ctx, r.client, tiered[0]).Advice(r.now, tiered, mistake)
 	advice = " To get the uploaded records back, " + advice + "."
 	c.warning += advice
 	c.done += advice

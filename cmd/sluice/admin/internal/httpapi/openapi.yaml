@@ -54,6 +54,7 @@ paths:
       responses:
         '200':
           description: OK
+          headers: {Sluice-Undo: {description: The command that restores a tiered topic and its deadline, schema: {type: string}}}
           content: {application/json: {schema: {$ref: '#/components/schemas/TopicDetail'}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/topics/{topic}/partitions:
@@ -86,6 +87,7 @@ paths:
       responses:
         '200':
           description: OK
+          headers: {Sluice-Undo: {description: The command that restores a tiered topic and its deadline, schema: {type: string}}}
           content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/OffsetChange'}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/topics/{topic}/records:
@@ -132,7 +134,9 @@ paths:
       responses:
         '200':
           description: OK
-          headers: {Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}}
+          headers:
+            Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}
+            Sluice-Undo: {description: The command that restores a tiered topic and its deadline, schema: {type: string}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/topics/{topic}/keys/{key}:
@@ -307,7 +311,9 @@ paths:
       responses:
         '200':
           description: OK
-          headers: {Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}}
+          headers:
+            Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}
+            Sluice-Undo: {description: The command that restores a tiered topic and its deadline, schema: {type: string}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/blocked-users:
@@ -393,7 +399,9 @@ paths:
       responses:
         '200':
           description: OK
-          headers: {Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}}
+          headers:
+            Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}
+            Sluice-Undo: {description: The command that restores a tiered topic and its deadline, schema: {type: string}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/transactions:

@@ -10,9 +10,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
@@ -26,6 +28,8 @@ type Request struct {
 	Result any // to be encoded as JSON
 	// Deletes describes the stored records that changed settings delete.
 	Deletes []string
+	// Undo says how to get back the deleted records of tiered topics, or is "".
+	Undo string
 	// Incomplete is why elements are missing from a list, or nil.
 	Incomplete error
 	// Registry acts as the caller. It must be set if the route produces.
@@ -37,6 +41,15 @@ type Request struct {
 	query                url.Values
 	body                 []byte
 	dryRun               bool
+}
+
+// adviseUndo must be called before records of tiered topics are deleted.
+func (r *Request) adviseUndo(ctx context.Context, c *service.Client, mistake objects.Mistake, tiered ...string) {
+	if len(tiered) == 0 || r.dryRun {
+		return
+	}
+	began := time.Now()
+	r.Undo = objects.DescribeUndoWindow(ctx, c, tiered[0]).Advice(began, tiered, mistake)
 }
 
 func invalid(format string, args ...any) error {

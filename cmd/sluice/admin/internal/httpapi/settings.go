@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 )
 
@@ -55,6 +56,8 @@ func alterSettings(ctx context.Context, c *service.Client, r *Request) ([]string
 			changes[i].Op = kadm.DeleteConfig
 		}
 	}
-	r.Deletes = loss.Estimate(ctx, c, resource, changes)
+	report := loss.Estimate(ctx, c, resource, changes)
+	r.Deletes = report.Lost
+	r.adviseUndo(ctx, c, objects.DeletedRecords, report.Tiered...)
 	return names, settings.Alter(ctx, c, resource, changes, r.dryRun)
 }

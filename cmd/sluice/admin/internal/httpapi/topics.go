@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
@@ -50,6 +52,9 @@ func deleteTopic(ctx context.Context, c *service.Client, r *Request) (topics.Los
 	if r.Incomplete = loss.Incomplete; err != nil || r.dryRun {
 		return loss, err
 	}
+	if loss.Tiered() {
+		r.adviseUndo(ctx, c, objects.DeletedTopic, r.topic)
+	}
 	return loss, topics.Delete(ctx, c, r.topic)
 }
 
@@ -82,6 +87,9 @@ func trimTopic(ctx context.Context, c *service.Client, r *Request) ([]topics.Tri
 	plan, err := topics.PlanTrim(ctx, c, r.topic, body.Partitions, to)
 	if err != nil || r.dryRun {
 		return plan, err
+	}
+	if slices.ContainsFunc(plan, func(t topics.Trim) bool { return t.Tiered && t.To > t.From }) {
+		r.adviseUndo(ctx, c, objects.DeletedRecords, r.topic)
 	}
 	return plan, topics.ApplyTrim(ctx, c, plan)
 }

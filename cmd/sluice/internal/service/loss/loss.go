@@ -21,8 +21,27 @@ import (
 
 const maxEstimate = 5 * time.Second
 
-// Of describes the stored records that a change can delete, in phrases that can follow "would delete". It changes nothing.
-func Of(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) ([]string, error) {
+// Report is what a change can delete.
+type Report struct {
+	// Lost has phrases that can follow "would delete".
+	Lost []string
+	// Tiered names the affected topics that a restore can bring back.
+	Tiered []string
+}
+
+// Of describes the stored records that a change can delete. It changes nothing.
+func Of(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) (Report, error) {
+	report, err := ofTopics(ctx, c, r, ops)
+	if err != nil {
+		return Report{}, err
+	}
+
+	waiting, err := ofDeleteDelay(ctx, c, r, ops)
+	report.Lost = append(report.Lost, waiting...)
+	return report, err
+}
+
+func ofTopics(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) (Report, error) {
 	touches := func(relevant func(string) bool) bool {
 		return slices.ContainsFunc(ops, func(op kadm.AlterConfig) bool { return relevant(op.Name) })
 	}
@@ -42,7 +61,7 @@ func Of(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.
 		}
 	case kind == kmsg.ConfigResourceTypeGroupConfig && touches(isShareKey):
 		if skips, err := groupSkips(ctx, c, r, ops); err != nil || !skips {
-			return nil, err
+			return Report{}, err
 		}
 		judge = func(_ int32, s stack) []risk {
 			if !slices.Contains(s.inForce().AckedGroups, name) {
@@ -51,33 +70,33 @@ func Of(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.
 			return []risk{{cause: skipping}}
 		}
 	default:
-		return nil, nil
+		return Report{}, nil
 	}
 	metadata, err := c.Topics(ctx, named...)
 	if err != nil || len(metadata) == 0 {
-		return nil, err
+		return Report{}, err
 	}
 	byBroker, err := service.Get(ctx, c, func(c *service.Client) (map[int32]stacks, error) { return describe(ctx, c, metadata) })
 	if err != nil {
-		return nil, err
+		return Report{}, err
 	}
 	return stored(ctx, c, judgeAll(byBroker, judge), name)
 }
 
 // Estimate is Of for a change that a user has named explicitly. That change may be what repairs the cluster, so the check
 // takes at most half of the remaining time, and its failure becomes part of the result.
-func Estimate(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) []string {
+func Estimate(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) Report {
 	within := roundtrip.Extend(ctx, maxEstimate)
 	if deadline, ok := ctx.Deadline(); ok {
 		within = min(within, time.Until(deadline)/2)
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	lost, err := Of(ctx, c, r, ops)
+	report, err := Of(ctx, c, r, ops)
 	if err != nil {
-		return []string{fmt.Sprintf("any records that the new settings do not retain (the check failed: %v)", err)}
+		report.Lost = append(report.Lost, fmt.Sprintf("any records that the new settings do not retain (the check failed: %v)", err))
 	}
-	return lost
+	return report
 }
 
 // Tiered returns the name of a resource that is a tiered topic. It returns nothing if the settings cannot be read promptly.

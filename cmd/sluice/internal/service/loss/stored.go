@@ -16,27 +16,31 @@ import (
 const maxListed = 20
 
 // stored describes the risks that stored records are exposed to. A partition whose contents are unknown counts as exposed.
-func stored(ctx context.Context, c *service.Client, byTopic map[string][]risk, group string) (lost []string, err error) {
+func stored(ctx context.Context, c *service.Client, byTopic map[string][]risk, group string) (report Report, err error) {
 	details, err := topics.Describe(ctx, c, slices.Sorted(maps.Keys(byTopic)), topics.Include{Storage: true})
 	if err != nil {
-		return nil, err
+		return report, err
 	}
 	details = slices.DeleteFunc(details, func(d topics.Detail) bool { return d.Records != nil && *d.Records == 0 })
 	expired, err := expiring(ctx, c, details, byTopic)
 	if err != nil {
-		return nil, err
+		return report, err
 	}
 	for _, d := range details {
+		before := len(report.Lost)
 		for _, r := range byTopic[d.Name] {
 			if (r.cause != size || exceeds(d, r.limit)) && (r.cause != age || expired[d.Name]) {
-				lost = append(lost, r.describe(d.Name, group))
+				report.Lost = append(report.Lost, r.describe(d.Name, group))
 			}
 		}
+		if len(report.Lost) > before && d.Tiered() {
+			report.Tiered = append(report.Tiered, d.Name)
+		}
 	}
-	if more := len(lost) - maxListed; more > 0 {
-		lost = append(lost[:maxListed], fmt.Sprintf("records in %d more cases", more))
+	if more := len(report.Lost) - maxListed; more > 0 {
+		report.Lost = append(report.Lost[:maxListed], fmt.Sprintf("records in %d more cases", more))
 	}
-	return lost, nil
+	return report, nil
 }
 
 // exceeds reports whether a partition may be larger than a limit, including its records in object storage.

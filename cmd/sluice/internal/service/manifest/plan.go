@@ -30,6 +30,8 @@ type Plan struct {
 	Changes []Change
 	// Losses describe the stored records that the new settings delete.
 	Losses []string
+	// Tiered names the topics of Losses that a restore can bring back. A name can repeat.
+	Tiered []string
 	// Skipped are the counts of partitions and replicas that differ because of Cluster.Unattended, and the stopped views.
 	Skipped []error
 	// Warnings describe the access and the work of others that the new ACLs and blocks end.

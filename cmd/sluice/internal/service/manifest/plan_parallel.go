@@ -51,6 +51,7 @@ func (p *planner) fork(r resource) *planner {
 func (p *planner) merge(fork *planner) {
 	p.Changes = append(p.Changes, fork.Changes...)
 	p.Losses = append(p.Losses, fork.Losses...)
+	p.Tiered = append(p.Tiered, fork.Tiered...)
 	p.Skipped = append(p.Skipped, fork.Skipped...)
 	p.Warnings = append(p.Warnings, fork.Warnings...)
 	p.steps = append(p.steps, fork.steps...)

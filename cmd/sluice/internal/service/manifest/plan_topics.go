@@ -132,14 +132,16 @@ func (p *planner) alter(ctx context.Context, c *service.Client, at place, r sett
 	if err := settings.Alter(ctx, c, r, trial, true); err != nil {
 		return at.wrap(err)
 	}
-	lost, err := loss.Of(ctx, c, r, ops)
+	report, err := loss.Of(ctx, c, r, ops)
 	if err != nil {
 		return at.wrap(err)
 	}
+	lost := report.Lost
 	if len(lost) > 0 && p.cluster.Unattended {
 		return unconfirmedError{at.conflict("the settings would delete %s; correct the file, or confirm with sluice apply", strings.Join(lost, ", and "))}
 	}
 	p.Losses = append(p.Losses, lost...)
+	p.Tiered = append(p.Tiered, report.Tiered...)
 	p.addStep(changes, plannedStep{
 		at:         at,
 		run:        func(ctx context.Context, c *service.Client) error { return settings.Alter(ctx, c, r, ops, false) },
