@@ -5,6 +5,7 @@ package tiering
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -68,7 +69,7 @@ func TestTopicRestoreOutlastsItsDeadline(t *testing.T) {
 		for _, arguments := range restores {
 			r.startRestore(arguments, restore.Loading)
 		}
-		r.Expect(4, "already exists", "topic create deleted")
+		r.Expect(4, "is being restored", "topic create deleted")
 		r.Expect(4, "a restore is running", "remote prune --yes --topic-id="+source.String())
 
 		time.Sleep(40 * time.Second)
@@ -118,15 +119,20 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		r.Sluice("topic delete state --yes")
 		r.Expect(3, "no restore is creating", "topic restore state --cancel")
 
-		r.startRestore("state", restore.Loading)
+		first := r.Command("topic restore state --yes")
+		r.Must(first.Start())
 		r.Poll("a copy", func() bool { return len(r.objects(".data")) > len(objects) })
-		r.Expect(0, "cancelled", "topic restore state --cancel")
-		r.Sluice("config set broker --unset remote.log.manager.copy.max.bytes.per.second")
-
 		bubble.SetDisk(r.Brokers[0], bytesIn(t, r.Brokers[0].DataDir())+1_500_000, 0)
-		r.startRestore("state", restore.Seeding)
+		r.Expect(0, "cancelled", "topic restore state --cancel")
+		r.startRestore("state", restore.Loading)
+		if status := first.ExitCode(); status != 3 {
+			t.Errorf("the command of the cancelled restore has the status %d, want 3", status)
+		}
+
+		r.Sluice("config set broker --unset remote.log.manager.copy.max.bytes.per.second")
 		r.Await(`"problem": "broker 1: `, "topic restore state --dry-run -o json")
 		r.Expect(0, "^$", "topic list -o name")
+		r.Expect(4, "is being restored", "topic create state")
 		r.Expect(0, "cancelled", "topic restore state --cancel")
 		r.Poll("the removal of the seeds", func() bool { return r.Files(1, "state-0/*") == nil })
 		bubble.SetDisk(r.Brokers[0], 1e12, 0)
@@ -134,7 +140,8 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		content, err := os.ReadFile(objects[3])
 		r.Must(err)
 		r.Corrupt(objects[3], 70)
-		r.Expect(4, `state-0 \(offsets 3 to 3\) is corrupt`, "topic restore state --yes")
+		r.Expect(4, `state-0 \(offsets 3 to 3\) is corrupt.* cannot be restored in part`, "topic restore state --yes --accept-loss")
+		r.Problem("background_job_failing")
 		r.Must(os.WriteFile(objects[3], content, 0o600))
 		r.Sluice("topic restore state --yes")
 		r.Expect(4, "has finished", "topic restore state --cancel")
@@ -146,6 +153,36 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		})
 		if got := r.records("state"); !slices.Equal(got, want) {
 			t.Errorf("the topic has %d records, which differ from the %d of before", len(got), len(want))
+		}
+	})
+}
+
+// One object is missing from the start, and one turns out to be corrupt while the restore runs.
+func TestTopicRestoreAcceptsALoss(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		topics, firstObjects := []string{"missing", "corrupt"}, make(map[string]string)
+		for _, topic := range topics {
+			r.Sluice("topic create -p 1 " + topic)
+			for _, from := range []int{0, 10} {
+				r.Produce(topic, from, from+10)
+				r.awaitUploadedTo(topic, int64(from+10))
+			}
+		}
+		r.awaitBackedUp(map[string]int64{"missing-0": 20, "corrupt-0": 20})
+		for _, topic := range topics {
+			p := r.partition(topic)
+			firstObjects[topic] = filepath.Join(r.dir, p.DataKey(r.newestManifest(p).Objects[0].Name))
+		}
+
+		r.Sluice("topic delete missing corrupt --yes")
+		r.Must(os.Remove(firstObjects["missing"]))
+		r.Corrupt(firstObjects["corrupt"], 70)
+
+		for _, topic := range topics {
+			r.Expect(4, topic+"-0 .*--accept-loss", "topic restore --yes "+topic)
+			r.Expect(0, "not restored: .*: "+topic+`-0 \(`, "topic restore --yes --accept-loss "+topic)
+			r.Expect(0, lines(site.Numbers(10, 20)), "consume -o 10 -e -q "+topic)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
@@ -21,7 +23,7 @@ import (
 const (
 	withAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 	shortDelay     = "sluice.remote.delete.delay.ms=10000"
-	confirm        = "topic alter --unset sluice.cleanup.suspended "
+	confirm        = "topic alter -c sluice.cleanup.suspended=false "
 )
 
 // records returns the committed records of a topic with their partitions, offsets and times, sorted.
@@ -61,7 +63,19 @@ func (r *rig) awaitPurged(id fmt.Stringer) {
 	})
 }
 
-// The consumer stays in its group throughout, and would skip its backlog without a position.
+// firstRecords polls until it has n records. It ignores the errors from the time when a topic was missing.
+func (r *rig) firstRecords(consumer *kgo.Client, n int) (records []*kgo.Record) {
+	r.T.Helper()
+	ctx, cancel := context.WithTimeout(r.T.Context(), site.Patience)
+	defer cancel()
+	for len(records) < n {
+		records = append(records, consumer.PollRecords(ctx, n-len(records)).Records()...)
+		r.Must(ctx.Err())
+	}
+	return records
+}
+
+// A consumer of each protocol stays in its group throughout, and would skip its backlog without a position.
 //
 // Dynamic settings: sluice.cleanup.suspended.
 func TestTopicRestoreUndoesADeletion(t *testing.T) {
@@ -77,29 +91,36 @@ func TestTopicRestoreUndoesADeletion(t *testing.T) {
 		r.Must(aborted.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1, Value: []byte("aborted")}).FirstErr())
 		r.Must(aborted.EndTransaction(t.Context(), kgo.TryAbort))
 		r.Sluice("consume orders -g billing -o start -n 40 --read-committed")
+		r.Sluice("consume orders -g audit -o start -n 60 --read-committed")
 		r.Sluice("consume orders.all -g viewers -o start -n 7 --read-committed")
 		r.awaitBackedUp(map[string]int64{"orders-0": 100, "orders-1": 2})
 		want, old := r.records("orders"), r.partition("orders").Topic
 
 		r.mistake("topic delete orders --yes")
-		consumer := r.Connect(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "other"), kgo.MetadataMaxAge(100*time.Millisecond),
-			kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-		r.Await("billing +.*Stable", "group list")
+		join := func(opts ...kgo.Opt) *kgo.Client {
+			return r.Connect(append(opts, kgo.ConsumeTopics("orders", "other"), kgo.MetadataMaxAge(100*time.Millisecond),
+				kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+		}
+		consumers := map[int64]*kgo.Client{40: join(kgo.ConsumerGroup("billing")), 60: join(kgo.ConsumerGroup("audit"), kgo.ServerSideBalancer())}
+		r.Await("(?s)audit +Stable +consumer +consumer.*billing +Stable +consumer +classic", "group list")
 		r.Expect(0, `would restore topic orders (?s).*orders +0 +0 +100 `, "topic restore orders --dry-run")
 		r.Expect(2, "pass --yes", "topic restore orders")
 		r.Expect(3, "", "topic describe orders")
-		r.Expect(0, `restored topic orders (?s).*--unset sluice.cleanup.suspended`, "topic restore orders --yes")
+		r.Expect(0, `restored topic orders (?s).*-c sluice.cleanup.suspended=false`, "topic restore orders --yes")
 		r.Expect(4, "was restored from backup .* --as", "topic restore orders --yes")
 
-		if got := consumer.PollRecords(t.Context(), 1).Records(); len(got) != 1 || got[0].Offset != 40 {
-			t.Errorf("the running consumer continues with %v, want offset 40", got)
+		for offset, consumer := range consumers {
+			if got := r.firstRecords(consumer, 1); got[0].Offset != offset {
+				t.Errorf("a running consumer continues at offset %d, want %d", got[0].Offset, offset)
+			}
+			consumer.Close()
 		}
-		consumer.Close()
 		r.Expect(0, "^7\n$", "consume orders.all -g viewers -n 1 -q --read-committed")
 		r.Expect(0, `(?s)"replicas": 3.*"120000"`, "topic describe orders -o json")
 
 		r.awaitPurged(old)
 		cleared := r.Problem("cleanup_suspended")
+		r.Expect(5, "wait for an operator", "topic alter orders --unset sluice.cleanup.suspended")
 		time.Sleep(2 * time.Minute)
 		r.killAll()
 		r.Start()
@@ -128,6 +149,7 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 		}
 		r.Sluice("produce state -K :", "a:0", "b:1")
 		r.Sluice("consume trimmed -g billing -o start -n 40")
+		r.Sluice("consume trimmed -g retired -o start -n 1")
 		r.awaitBackedUp(map[string]int64{"trimmed-0": 100, "recreated-0": 100, "expired-0": 100, "state-0": 2})
 
 		_, before := r.mistake("topic trim trimmed --to end --yes")
@@ -137,6 +159,7 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 		r.Produce("recreated", 500, 550)
 		r.Produce("trimmed", 100, 110)
 		r.Sluice("consume trimmed -g billing -n 10")
+		r.Sluice("group delete retired --yes")
 		r.Sluice("consume trimmed -g newer -o start -n 5")
 		r.Await("^$", "consume expired state -e -q")
 		r.awaitBackedUp(map[string]int64{"trimmed-0": 110, "recreated-0": 50})
@@ -145,6 +168,10 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 		r.Expect(4, "was not deleted; pass --as", "topic restore trimmed --yes")
 		r.Expect(4, "exists.* --as", "topic restore trimmed --yes --backup "+before)
 		r.Expect(4, "exists.* --as", "topic restore recreated --yes")
+		r.Expect(0, "(?s)deleted +intact +100 .*topic recreated exists", "topic restore recreated --dry-run")
+		r.Expect(4, "topic recreated exists; choose", "topic restore recreated")
+		r.Expect(0, `(?s)not restored: [^\n]*live topic: "retired".*changed: [^\n]*--no-positions: "billing"`,
+			"topic restore trimmed --as copy --dry-run --backup "+before)
 		r.Expect(3, "no backup has a topic local", "topic restore local --as copy --yes")
 		r.Expect(4, "lacks remote.storage.enable", "topic restore local --as copy --yes --backup "+before)
 		r.Expect(2, "", "topic restore trimmed --as a/b --yes")
@@ -157,6 +184,7 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 		for n, choice := range choices {
 			r.Sluice(fmt.Sprintf("topic restore trimmed --yes --as trimmed-%d --backup %d", n, choice.Sequence))
 		}
+		r.Sluice("topic restore trimmed --yes --as unread --no-positions --backup " + before)
 		r.Sluice("topic restore recreated --yes --as earlier")
 		r.Sluice("topic restore expired --yes --as unexpired --backup " + before)
 		r.Sluice("topic restore state --yes --as compacted --backup " + before)
@@ -176,10 +204,15 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 			}
 		}
 
-		r.Sluice("config set broker sluice.remote.delete.delay.ms=2000")
+		if got := r.positions("billing", "unread"); len(got) > 0 {
+			t.Errorf("--no-positions has given the group the positions %v", got)
+		}
+		r.Expect(0, "^billing\nnewer\n$", "group list -o name")
 		if now := r.objects(".data"); slices.ContainsFunc(objects, func(path string) bool { return !slices.Contains(now, path) }) {
 			t.Errorf("the restores have changed the objects from %v to %v", objects, now)
 		}
+
+		r.Expect(0, "this deletes the objects .* older than", "config set broker sluice.remote.delete.delay.ms=2000")
 		source := r.partition("trimmed").Topic
 		r.Sluice("topic delete trimmed --yes")
 		r.awaitPurged(source)
@@ -194,9 +227,16 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 	})
 }
 
+// The controller is a dedicated one, and a worker waits in the queue's group throughout.
 func TestTopicRestoreBringsBackAQueue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := start(t, 1, keepObjects, tieredByDefault)
+		dir := t.TempDir()
+		settings := slices.Concat(fast, []string{"sluice.remote.url=file://" + dir, keepObjects, tieredByDefault})
+		controllers, brokers := cluster.NewSeparate(t, 1, 1, cluster.Options{Overrides: settings, ReadyWithin: site.Patience})
+		cluster.StartAll(t, slices.Concat(controllers, brokers))
+		r := &rig{site.Of(t, brokers...), dir}
+
+		r.Sluice("topic create other -p 1")
 		r.Sluice("queue create jobs -p 1")
 		r.Produce("jobs", 0, 4)
 		r.Sluice("consume jobs --share -g jobs -n 4")
@@ -205,15 +245,21 @@ func TestTopicRestoreBringsBackAQueue(t *testing.T) {
 		exported := r.Sluice("export")
 
 		r.mistake("queue delete jobs --force --yes")
+		worker := r.Connect(kgo.ShareGroup("jobs"), kgo.ConsumeTopics("jobs", "other"), kgo.MetadataMaxAge(100*time.Millisecond))
+		r.Await("jobs +Stable", "group list")
 		r.Expect(0, "not restored: dead-letter topics.*: dlq.jobs", "topic restore jobs --yes")
 		r.Sluice("topic restore dlq.jobs --yes")
-		r.Sluice(confirm + "jobs dlq.jobs")
 
 		if got := r.Sluice("export"); got != exported {
 			t.Errorf("the export is\n%s\nwant\n%s", got, exported)
 		}
-		r.Expect(0, `jobs +Empty +6 +0 +dlq.jobs`, "queue list")
-		r.Expect(0, lines(site.Numbers(4, 10)), "consume jobs --share -g jobs -n 6 -q")
+		r.Sluice(confirm + "jobs dlq.jobs")
+		r.Expect(0, `jobs +Stable +6 .*dlq.jobs`, "queue list")
+		for n, job := range r.firstRecords(worker, 6) {
+			if job.Offset != int64(4+n) {
+				t.Errorf("job %d has the offset %d, want %d", n, job.Offset, 4+n)
+			}
+		}
 		r.NoProblems()
 	})
 }
@@ -270,14 +316,14 @@ func TestLongerDeleteDelayBuysTime(t *testing.T) {
 
 		r.Expect(1, "must exceed three times", "config set broker sluice.remote.delete.delay.ms=1500")
 		r.Expect(1, "applies to the whole cluster", "config set broker 1 sluice.remote.delete.delay.ms=60000")
-		r.Sluice("config set broker sluice.remote.delete.delay.ms=3600000")
+		r.Expect(0, "^changed 1 setting", "config set broker sluice.remote.delete.delay.ms=3600000")
 		time.Sleep(time.Minute)
 		r.Sluice("topic restore deleted --yes")
 		r.Sluice("topic restore trimmed --as copy --yes --backup " + before)
 		r.Holds("deleted", 0, 10)
 		r.Holds("copy", 0, 10)
 
-		r.Sluice("config set broker --unset sluice.remote.delete.delay.ms")
+		r.Expect(0, "this deletes .*"+shortDelay, "config set broker --unset sluice.remote.delete.delay.ms")
 		r.awaitPurged(deleted)
 		r.awaitPurged(trimmed)
 	})
@@ -315,6 +361,7 @@ func TestEraseCheckNamesARestoredCopy(t *testing.T) {
 		r.awaitBackedUp(map[string]int64{"people-0": 2})
 		r.Sluice(fmt.Sprint("topic restore people --as copy --yes --backup ", r.plan().Backup.Sequence))
 		source := r.partition("people").Topic
+		r.Expect(1, `bob +0 +source of this copy .*erase the key in topic people too`, "topic erase copy bob --check")
 
 		r.Sluice("topic erase --yes people ada")
 		r.Poll("the erasure of the source", func() bool {
