@@ -2,7 +2,7 @@ package server
 
 import (
 	"context"
-	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,13 +23,45 @@ const (
 // because a part of them is in the client's own socket.
 type backlog struct {
 	oneWay    atomic.Bool  // see Conn.SetOneWay
-	idle      atomic.Bool  // the reader waits for the first byte of a frame
 	received  atomic.Int64 // all bytes so far
 	catchUpTo atomic.Int64 // the value of received that covers what was written before Server.CatchUp
+	idle      idleTime
 
 	// The reader alone uses these.
 	age    time.Duration // the longest that the next byte can have waited at agedAt
 	agedAt time.Time
+}
+
+// idleTime adds up the waits of a reader for the first byte of a frame.
+type idleTime struct {
+	mu    sync.Mutex
+	total time.Duration
+	since time.Time // zero unless it waits
+}
+
+// set ends the current wait, and begins another if waits is true.
+func (t *idleTime) set(now time.Time, waits bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if !t.since.IsZero() {
+		t.total += now.Sub(t.since)
+		t.since = time.Time{}
+	}
+	if waits {
+		t.since = now
+	}
+}
+
+// read includes the current wait.
+func (t *idleTime) read(now time.Time) (total time.Duration, waits bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if t.since.IsZero() {
+		return t.total, false
+	}
+	return t.total + now.Sub(t.since), true
 }
 
 // advance counts the time since the last read, whatever has kept the reader from its socket.
@@ -40,12 +72,12 @@ func (b *backlog) advance(now time.Time) {
 
 func (b *backlog) beginRead(now time.Time, betweenFrames bool) {
 	b.advance(now)
-	b.idle.Store(betweenFrames)
+	b.idle.set(now, betweenFrames)
 }
 
 // endRead takes off the time that the reader has waited for the client.
 func (b *backlog) endRead(now time.Time, n int) {
-	b.idle.Store(false)
+	b.idle.set(now, false)
 	b.received.Add(int64(n))
 	b.age = max(b.age-now.Sub(b.agedAt), 0)
 	b.agedAt = now
@@ -64,31 +96,32 @@ func (c *Conn) SetOneWay(oneWay bool) { c.backlog.oneWay.Store(oneWay) }
 // CatchUp waits until the server has served all that the clients of one-way connections had written before the call. Mutes do
 // not hold that back. It returns how many connections are behind when ctx ends. Call it once, before Shutdown.
 func (s *Server) CatchUp(ctx context.Context) int {
-	behind := slices.DeleteFunc(s.OpenConns(), func(c *Conn) bool { return !c.backlog.oneWay.Load() })
-	for _, c := range behind {
-		c.backlog.catchUpTo.Store(c.backlog.received.Load() + maxBacklogBytes)
+	lookedAt := time.Now()
+	behind := make(map[*Conn]time.Duration) // its idle time at lookedAt
+	for _, c := range s.OpenConns() {
+		if c.backlog.oneWay.Load() {
+			c.backlog.catchUpTo.Store(c.backlog.received.Load() + maxBacklogBytes)
+			behind[c], _ = c.backlog.idle.read(lookedAt)
+		}
 	}
 	close(s.catchingUp)
 
-	// A reader with a backlog also looks idle for a moment between two frames, so it must look so twice at the same byte.
-	idleAt := make(map[*Conn]int64)
-	caughtUp := func(c *Conn) bool {
-		idle, received := c.backlog.idle.Load(), c.backlog.received.Load()
-		before, wasIdle := idleAt[c]
-		if idle {
-			idleAt[c] = received
-		}
+	// A reader with a backlog is also idle for a moment between two frames, and a client without one may never pause for
+	// a whole interval. So the reader must have been idle for most of it.
+	for len(behind) > 0 && task.Sleep(ctx, clock.System, catchUpPoll) == nil {
+		now := time.Now()
+		for c, before := range behind {
+			idle, waits := c.backlog.idle.read(now)
+			behind[c] = idle
 
-		stayedIdle := idle && wasIdle && received == before
-		return stayedIdle || !c.backlog.isCatchingUp() || isClosed(c.quit)
-	}
-
-	for {
-		behind = slices.DeleteFunc(behind, caughtUp)
-		if len(behind) == 0 || task.Sleep(ctx, clock.System, catchUpPoll) != nil {
-			return len(behind)
+			keepsUp := waits && idle-before > now.Sub(lookedAt)*3/4
+			if keepsUp || !c.backlog.isCatchingUp() || isClosed(c.quit) {
+				delete(behind, c)
+			}
 		}
+		lookedAt = now
 	}
+	return len(behind)
 }
 
 // warnUnread reports the bytes of a one-way connection that a shutdown has discarded.

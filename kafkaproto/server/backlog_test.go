@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -82,12 +83,41 @@ func TestCatchUp(t *testing.T) {
 
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
-				if left := s.CatchUp(ctx); left != c.left || served.Load() != int64(c.served) {
+				left := s.CatchUp(ctx)
+				synctest.Wait()
+				if left != c.left || served.Load() != int64(c.served) {
 					t.Errorf("%d connections are behind after %d requests, want %d after %d", left, served.Load(), c.left, c.served)
 				}
 			})
 		})
 	}
+}
+
+func TestCatchUpDoesNotWaitForASteadyClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, func(r *Request) {
+			r.Conn.SetOneWay(true)
+			r.NoReply()
+			r.Recycle()
+		}, Options{})
+		c := pipe(t, s)
+
+		var sending sync.WaitGroup
+		defer sending.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		sending.Go(func() {
+			for ctx.Err() == nil {
+				c.send([]byte("record"))
+				time.Sleep(catchUpPoll * 3 / 7)
+			}
+		})
+		synctest.Wait()
+
+		if left := s.CatchUp(ctx); left > 0 {
+			t.Error("a client without a backlog counts as behind")
+		}
+	})
 }
 
 func TestShutdownWarnsOfUnreadRecords(t *testing.T) {
