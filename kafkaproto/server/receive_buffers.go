@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math/bits"
 	"sort"
 	"sync"
 	"time"
@@ -28,7 +29,8 @@ type tunedSocket interface {
 // memory outside the process. A window that the kernel has offered cannot be taken back, so the budget acts before buffers grow.
 //
 // The kernel tunes the buffers of busy connections while all could have the largest size. Otherwise each gets a share in
-// proportion to its round trip, which allows near and distant clients the same rate.
+// proportion to its round trip, which allows near and distant clients the same rate. A round trip counts with at most a
+// millisecond for each smallFrame that the connection delivers in a busyPeriod, so light clients leave their shares to others.
 type bufferBudget struct {
 	limit   int64
 	largest int64 // to which the kernel enlarges a buffer
@@ -36,7 +38,7 @@ type bufferBudget struct {
 	mu        sync.Mutex
 	busy      map[*receiveBuffer]struct{}
 	rate      int64 // bytes of buffer for each millisecond of a round trip
-	granted   int64 // to new connections since dividedAt
+	granted   int64 // to new and growing connections since dividedAt
 	dividedAt time.Time
 }
 
@@ -49,32 +51,35 @@ type receiveBuffer struct {
 	socket tunedSocket // nil if the budget does not apply
 
 	// The reader alone uses these.
-	periodAt    time.Time
-	periodBytes int
+	periodAt               time.Time
+	periodBytes, lastBytes int
 
 	// bufferBudget.mu guards these.
 	size        int64 // 0 while the kernel tunes it
 	shrinking   bool  // it has not reached size yet
 	unread      int64 // at the last division
 	roundTripMs int64
+	weight      int64 // the part of roundTripMs that counts
 	busyAt      time.Time
 }
 
-// noteRead follows each read. It takes the lock at most once in a busyPeriod.
+// noteRead follows each read. It takes the lock only when the bytes of a busyPeriod have doubled, as a sender's window does.
 func (b *bufferBudget) noteRead(r *receiveBuffer, n int, now time.Time) {
 	if now.Sub(r.periodAt) > busyPeriod {
 		r.periodAt = now
+		r.lastBytes = r.periodBytes
 		r.periodBytes = 0
 	}
 
-	wasBusy := r.periodBytes >= smallFrame
+	before := bits.Len(uint(r.periodBytes / smallFrame))
 	r.periodBytes += n
-	if r.socket != nil && !wasBusy && r.periodBytes >= smallFrame {
-		b.noteBusy(r, now)
+	if r.socket != nil && bits.Len(uint(r.periodBytes/smallFrame)) > before {
+		b.noteBusy(r, int64(max(r.lastBytes, 2*r.periodBytes)), now)
 	}
 }
 
-func (b *bufferBudget) noteBusy(r *receiveBuffer, now time.Time) {
+// noteBusy takes the bytes that the connection is expected to deliver in this busyPeriod.
+func (b *bufferBudget) noteBusy(r *receiveBuffer, demand int64, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -82,8 +87,12 @@ func (b *bufferBudget) noteBusy(r *receiveBuffer, now time.Time) {
 	if _, known := b.busy[r]; !known {
 		b.busy[r] = struct{}{}
 		r.roundTripMs = max(r.socket.roundTrip().Milliseconds(), 1)
-		b.granted += b.share(r, b.rate) - initialBuffer
+		r.weight = 0
 	}
+
+	before := b.share(r, b.rate)
+	r.weight = min(r.roundTripMs, demand/smallFrame)
+	b.granted += max(b.share(r, b.rate)-before, 0)
 
 	if b.granted > b.limit/4 || now.Sub(b.dividedAt) > busyPeriod {
 		b.divideLocked(now)
@@ -126,7 +135,7 @@ func (b *bufferBudget) findRateLocked(now time.Time) int64 {
 }
 
 func (b *bufferBudget) share(r *receiveBuffer, rate int64) int64 {
-	return max(min(rate*r.roundTripMs, b.largest), initialBuffer)
+	return max(min(rate*r.weight, b.largest), initialBuffer)
 }
 
 // fit leaves a buffer to the kernel if it may have the largest size, and otherwise resizes it if it is an eighth off.

@@ -12,6 +12,7 @@ const largestTestBuffer = 6 << 20
 // fakeSocket has the largest buffer after any read while the kernel tunes it.
 type fakeSocket struct {
 	bytes, held int64
+	demand      int // the bytes of each read
 	locked      bool
 	distance    time.Duration
 	calls       int
@@ -39,14 +40,18 @@ func (s *fakeSocket) resize(size int64) bool {
 func (s *fakeSocket) resumeTuning() { s.locked = false }
 
 func (s *fakeSocket) read(b *bufferBudget, now time.Time) {
-	b.noteRead(&s.buffer, smallFrame, now)
+	b.noteRead(&s.buffer, s.demand, now)
 	if !s.locked {
 		s.bytes = largestTestBuffer
 	}
 }
 
 func busySocket(b *bufferBudget, distance time.Duration, now time.Time) *fakeSocket {
-	s := &fakeSocket{bytes: initialBuffer, distance: distance}
+	return socketWithDemand(b, distance, 8<<20, now)
+}
+
+func socketWithDemand(b *bufferBudget, distance time.Duration, demand int, now time.Time) *fakeSocket {
+	s := &fakeSocket{bytes: initialBuffer, distance: distance, demand: demand}
 	s.buffer.socket = s
 	s.read(b, now)
 	return s
@@ -61,12 +66,14 @@ func TestSocketsStayWithinTheirBudget(t *testing.T) {
 
 		for range 200 {
 			now = now.Add(time.Duration(rapid.IntRange(0, 500).Draw(t, "ms")) * time.Millisecond)
+			demand := smallFrame << rapid.IntRange(0, 8).Draw(t, "demand")
 			if i := rapid.IntRange(0, 100).Draw(t, "connection"); i < len(sockets) {
 				sockets[i].held = 0
+				sockets[i].demand = demand
 				sockets[i].read(b, now)
 			} else {
 				distance := time.Duration(rapid.IntRange(0, 150).Draw(t, "distance")) * time.Millisecond
-				sockets = append(sockets, busySocket(b, distance, now))
+				sockets = append(sockets, socketWithDemand(b, distance, demand, now))
 			}
 
 			var total int64
@@ -82,14 +89,29 @@ func TestSocketsStayWithinTheirBudget(t *testing.T) {
 }
 
 func TestDistantClientKeepsItsBuffer(t *testing.T) {
-	b := newBufferBudget(64<<20, largestTestBuffer)
-	now := time.Unix(1e9, 0)
-	for range 100 {
-		busySocket(b, 200*time.Microsecond, now)
-	}
+	for name, others := range map[string]struct {
+		count    int
+		distance time.Duration
+		demand   int
+	}{
+		"beside heavy clients that are near":    {1000, 200 * time.Microsecond, 8 << 20},
+		"beside light clients that are distant": {200, 80 * time.Millisecond, 100_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBufferBudget(64<<20, largestTestBuffer)
+			now := time.Unix(1e9, 0)
+			for range others.count {
+				socketWithDemand(b, others.distance, others.demand, now)
+			}
 
-	if distant := busySocket(b, 80*time.Millisecond, now); distant.locked {
-		t.Errorf("beside near clients, the buffer is limited to %d bytes", distant.bytes)
+			distant := socketWithDemand(b, 80*time.Millisecond, smallFrame, now)
+			for range 80 {
+				distant.read(b, now)
+			}
+			if distant.locked {
+				t.Errorf("the buffer is limited to %d bytes", distant.bytes)
+			}
+		})
 	}
 }
 
