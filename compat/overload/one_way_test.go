@@ -36,6 +36,7 @@ func TestConnectionsWithoutAcksKeepTheirOrder(t *testing.T) {
 					outdated[i] = &kgo.Record{Value: make([]byte, 100_000)}
 				}
 				r.Must(busy.ProduceSync(t.Context(), outdated...).FirstErr())
+				time.Sleep(10 * time.Millisecond) // Otherwise the two readers could run in any order.
 				r.Must(quiet.ProduceSync(t.Context(), kgo.StringRecord("current")).FirstErr())
 
 				r.awaitStored("prices", int64(len(outdated))+1)
@@ -94,7 +95,7 @@ func TestStopStoresWhatWasWrittenWithoutAcks(t *testing.T) {
 	}
 }
 
-func TestStopWarnsOfUnreplicatedRecords(t *testing.T) {
+func TestStopFailsWithUnreplicatedRecords(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := start(t, 3, 1)
 		for _, b := range r.Brokers {
@@ -102,8 +103,10 @@ func TestStopWarnsOfUnreplicatedRecords(t *testing.T) {
 		}
 		leader := slices.Index(r.Brokers, r.Leader("bulk")) + 1
 
-		r.Must(lasting(time.Second*5/8, 1, 0, 16<<10).Run(t.Context(), r.Seeds(), "bulk"))
-		r.Stop(leader)
+		r.Must(lasting(time.Second, 1, 0, 16<<10).Run(t.Context(), r.Seeds(), "bulk"))
+		if r.Brokers[leader-1].Stop() == nil {
+			t.Error("the stop has reported success")
+		}
 		r.Logs(leader, "failed to store the backlog of producers with acks=0")
 	})
 }

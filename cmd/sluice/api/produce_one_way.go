@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -19,10 +20,10 @@ const maxUnreplicated = 256 << 20
 // A partition may hold a quarter of what is free. That leaves room for the others, and stays below the 64 MiB beyond which
 // a leader rejects batches.
 type unreplicated struct {
-	mu           sync.Mutex
-	of           map[*engine.Partition]int64
-	added, freed int64    // running totals
-	room         *outcome // is set when bytes are freed; nil if nobody waits
+	mu    sync.Mutex
+	of    map[*engine.Partition]int64
+	total int64
+	room  *outcome // is set when bytes are freed; nil if nobody waits
 }
 
 // add counts bytes if the partition has room or force is set. Otherwise it returns what to wait for.
@@ -30,7 +31,7 @@ func (u *unreplicated) add(p *engine.Partition, bytes int64, force bool) (room *
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
-	if free := maxUnreplicated - (u.added - u.freed); u.of[p] >= free/4 && !force {
+	if free := maxUnreplicated - u.total; u.of[p] >= free/4 && !force {
 		if u.room == nil {
 			u.room = newOutcome()
 		}
@@ -41,7 +42,7 @@ func (u *unreplicated) add(p *engine.Partition, bytes int64, force bool) (room *
 		u.of = make(map[*engine.Partition]int64)
 	}
 	u.of[p] += bytes
-	u.added += bytes
+	u.total += bytes
 	return nil
 }
 
@@ -49,7 +50,7 @@ func (u *unreplicated) free(p *engine.Partition, bytes int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
-	u.freed += bytes
+	u.total -= bytes
 	u.of[p] -= bytes
 	if u.of[p] == 0 {
 		delete(u.of, p)
@@ -70,35 +71,36 @@ func (u *unreplicated) wakeLocked() {
 	}
 }
 
-func (u *unreplicated) totals() (added, freed int64) {
+// ends returns the end of the log for each partition that has such records.
+func (u *unreplicated) ends() map[*engine.Partition]kafkaproto.Offset {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.added, u.freed
+
+	ends := make(map[*engine.Partition]kafkaproto.Offset, len(u.of))
+	for p := range u.of {
+		ends[p] = p.LogEnd()
+	}
+	return ends
 }
 
-// anyLed reports whether this broker still leads a partition with such records. Otherwise it cannot replicate them.
-func (u *unreplicated) anyLed() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
+// AwaitReplication waits until the records with acks=0 that were appended before the call are committed. It returns how many
+// partitions still have such records when ctx ends, or when the broker leads none of them any more.
+func (b *Broker) AwaitReplication(ctx context.Context) int {
+	ends := b.unreplicated.ends()
+	for {
+		var leads bool
+		for p, end := range ends {
+			if p.HighWatermark() >= end {
+				delete(ends, p)
+			} else if p.Leadership().Leading {
+				leads = true
+			}
+		}
 
-	for p := range u.of {
-		if p.Leadership().Leading {
-			return true
+		if !leads || task.Sleep(ctx, b.Clock, lastRetryPause) != nil {
+			return len(ends)
 		}
 	}
-	return false
-}
-
-// AwaitReplication waits until as many bytes of records with acks=0 have been committed as were uncommitted at the call. It returns
-// the bytes that remain when ctx ends, or when the broker has lost the leadership of their partitions.
-func (b *Broker) AwaitReplication(ctx context.Context) (left int64) {
-	target, freed := b.unreplicated.totals()
-	for freed < target && b.unreplicated.anyLed() && task.Sleep(ctx, b.Clock, lastRetryPause) == nil {
-		_, freed = b.unreplicated.totals()
-	}
-
-	_, freed = b.unreplicated.totals()
-	return max(target-freed, 0)
 }
 
 // awaitReplicas is awaitTurn for a batch with acks=0. With one replica it never waits.

@@ -59,20 +59,27 @@ func forClients(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Until(end)/3*2)
 }
 
-// storeBacklogWithin leaves the transfer of leadership most of the time of forClients.
-const storeBacklogWithin = 7 * time.Second
+// storeBacklogWithin leaves the transfer of leadership the rest of the time of forClients.
+const storeBacklogWithin = 12 * time.Second
 
 // storeBacklog reads and replicates what producers with acks=0 have written. They would not send it again to the next leader.
-func (n *Node) storeBacklog(ctx context.Context) {
+// It fails if the time does not suffice. A lost majority is only a warning, because the last broker of a cluster has none.
+func (n *Node) storeBacklog(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, storeBacklogWithin)
 	defer cancel()
 
-	behind := n.server.CatchUp(ctx)
-	unreplicated := n.broker.AwaitReplication(ctx)
-	if behind > 0 || unreplicated > 0 {
-		n.o.Logger.Warn("failed to store the backlog of producers with acks=0 before stopping; their records may be lost; set acks=all",
-			"unread_connections", behind, "unreplicated_bytes", unreplicated, "timeout", storeBacklogWithin)
+	connections := n.server.CatchUp(ctx)
+	partitions := n.broker.AwaitReplication(ctx)
+	if connections == 0 && partitions == 0 {
+		return nil
 	}
+
+	n.o.Logger.Warn("failed to store the backlog of producers with acks=0 before stopping; their records may be lost; set acks=all",
+		"unread_connections", connections, "unreplicated_partitions", partitions)
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("store the backlog of producers with acks=0: %w", err)
+	}
+	return nil
 }
 
 func (n *Node) shutdown(ctx context.Context) error {
@@ -87,7 +94,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	clients, cancel := forClients(ctx)
 	defer cancel()
 	if n.serving {
-		n.storeBacklog(clients)
+		errs = append(errs, n.storeBacklog(clients))
 	}
 	step("other brokers")
 	if n.cluster != nil && n.serving {
