@@ -102,6 +102,7 @@ func ParseWindow(from, to string, now time.Time) (Window, error) {
 
 // ParseTime reads a time in milliseconds since 1970: now, 2026-01-01, 2026-01-01T12:00:00Z, seconds or
 // milliseconds since 1970, or a duration (90m, 2d), which counts from base, a negative one from now.
+// A time of day may follow a space, and lack its seconds or its zone. An offset may lack its colon.
 func ParseTime(s string, base, now time.Time) (ms int64, ok bool) {
 	if s == "now" {
 		return now.UnixMilli(), true
@@ -112,10 +113,8 @@ func ParseTime(s string, base, now time.Time) (ms int64, ok bool) {
 		}
 		return n, true
 	}
-	for _, layout := range []string{
-		time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02",
-	} {
-		if t, err := time.Parse(layout, s); err == nil {
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, strings.Replace(s, " ", "T", 1)); err == nil {
 			return t.UnixMilli(), true
 		}
 	}
@@ -127,6 +126,13 @@ func ParseTime(s string, base, now time.Time) (ms int64, ok bool) {
 		base = now
 	}
 	return base.Add(d).UnixMilli(), true
+}
+
+// timeLayouts also accept a fraction after the seconds.
+var timeLayouts = []string{
+	"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05",
+	"2006-01-02T15:04Z07:00", "2006-01-02T15:04Z0700", "2006-01-02T15:04",
+	time.DateOnly,
 }
 
 // parseDuration also accepts a number of days that has an exponent, or reaches further back than a time.Duration.

@@ -10,9 +10,10 @@ import (
 // WithoutZone returns the dates and times in a time or range that name no zone, and are therefore read as UTC.
 func WithoutZone(s string) (found []time.Time) {
 	for _, text := range cutTimes(strings.TrimPrefix(strings.TrimSpace(s), "@")) {
-		_, dateErr := time.Parse(time.DateOnly, text[:min(len(text), len(time.DateOnly))])
-		_, zonedErr := time.Parse(time.RFC3339Nano, text)
-		if ms, ok := ask.ParseTime(text, time.Time{}, time.Time{}); ok && dateErr == nil && zonedErr != nil {
+		dateEnd := min(len(text), len(time.DateOnly))
+		_, dateErr := time.Parse(time.DateOnly, text[:dateEnd])
+		zoned := strings.ContainsAny(text[dateEnd:], "Z+-")
+		if ms, ok := ask.ParseTime(text, time.Time{}, time.Time{}); ok && dateErr == nil && !zoned {
 			found = append(found, time.UnixMilli(ms).UTC())
 		}
 	}
