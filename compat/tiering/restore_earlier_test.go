@@ -182,7 +182,12 @@ func TestShorterRetentionGivesTheUndoAdvice(t *testing.T) {
 
 		_, before := r.mistake("topic alter orders -c retention.ms=7 --yes")
 		r.Await(`orders +0 +10 +10 `, "cluster restore --dry-run")
-		r.Expect(0, `orders +0 +0 +10 `, "cluster restore --dry-run --backup "+before)
+		plan := r.Expect(0, `orders +0 +0 +10 `, "cluster restore --dry-run --backup "+before)
+		printed := regexp.MustCompile(`from backup \d+ of (\S+\.\d{3}Z)`).FindStringSubmatch(plan)
+		if printed == nil {
+			t.Fatalf("the plan lacks the backup's time in milliseconds:\n%s", plan)
+		}
+		r.Expect(0, printed[0], "cluster restore --dry-run --backup "+printed[1])
 	})
 }
 

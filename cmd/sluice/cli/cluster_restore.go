@@ -178,7 +178,7 @@ func (e *env) restoreRequest(c *client, req restore.Request) (restore.Report, er
 
 func writeRestore(w io.Writer, r restore.Report, color bool) {
 	verb := map[restore.Stage]string{"": "would restore", restore.Done: "restored"}[r.Stage]
-	writeTo(w, "%s cluster %s from backup %d of %s\n", cmp.Or(verb, "restoring"), quoteLine(r.Cluster), r.Backup.Sequence, secondsText(r.Backup.TimeMs))
+	writeTo(w, "%s cluster %s from backup %d of %s\n", cmp.Or(verb, "restoring"), quoteLine(r.Cluster), r.Backup.Sequence, backupTime(r.Backup.TimeMs))
 	for _, line := range r.Lost {
 		writeTo(w, "not restored: %s\n", quoteLine(line))
 	}

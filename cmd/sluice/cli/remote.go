@@ -71,7 +71,7 @@ func (e *env) remoteStatusCommand() *cobra.Command {
 func (e *env) remoteStatusText(w io.Writer, _ bool, one []objects.Report) {
 	r, backup := one[0], "none yet"
 	if r.LastBackupMs > 0 {
-		backup = time.UnixMilli(r.LastBackupMs).UTC().Format(time.RFC3339)
+		backup = backupTime(r.LastBackupMs)
 	}
 	var states []string
 	for _, b := range r.Brokers {

@@ -169,7 +169,7 @@ func (e *env) topicRestoreRequest(c *client, req restore.Request, action restore
 func writeTopicRestore(w io.Writer, name string, r restore.Report, color bool) {
 	if r.Backup.Sequence != 0 {
 		verb := map[restore.Stage]string{"": "would restore", restore.Done: "restored"}[r.Stage]
-		writeTo(w, "%s topic %s from backup %d of %s\n", cmp.Or(verb, "restoring"), name, r.Backup.Sequence, secondsText(r.Backup.TimeMs))
+		writeTo(w, "%s topic %s from backup %d of %s\n", cmp.Or(verb, "restoring"), name, r.Backup.Sequence, backupTime(r.Backup.TimeMs))
 		for _, line := range r.Lost {
 			writeTo(w, "not restored: %s\n", quoteLine(line))
 		}
