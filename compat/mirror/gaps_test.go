@@ -192,10 +192,15 @@ func TestMirrorKeepsAProtectedTopic(t *testing.T) {
 		old := startSite(t, 1)
 		s := startSite(t, 3, "sluice.deletion.protection=true")
 		old.Sluice("topic create orders -p 1 -c sluice.deletion.protection=false")
+		old.Sluice("topic create jobs -p 1 -c retention.policy=acked -c retention.acked.groups=jobs")
 		old.write(old.kafka, "orders", 0, 10)
 		s.Sluice("mirror create m --from " + old.Bootstrap)
 		s.awaitCopy(old, "orders")
 		s.Expect(5, "sluice.deletion.protection", "topic delete orders --yes")
+
+		s.Await("acked", "config get topic jobs retention.policy")
+		old.Sluice("config set group jobs share.filter=key='eu'")
+		s.Await("'eu'", "config get group jobs share.filter")
 
 		old.Sluice("topic alter orders -c retention.ms=86400000 -c max.message.bytes=5000000 --yes")
 		s.Poll("the status to name the setting", func() bool {

@@ -242,7 +242,8 @@ var logKeys = []Key{
 	},
 	{
 		Name: ProtectionKey, Type: Bool, Default: "false", Ours: true, Update: Anywhere, FeatureLevel: 11,
-		Doc: "The default for topics. Set it cluster-wide, or alike on all brokers and controllers. See `sluice docs develop/topics`.",
+		Doc: "The default for topics. Without a cluster-wide value, true in the file of any node applies to all. " +
+			"See `sluice docs develop/topics`.",
 	},
 	{
 		Name: "sluice.durability", Type: String, Default: "strict",

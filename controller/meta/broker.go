@@ -2,6 +2,7 @@ package meta
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -30,6 +31,8 @@ type Node struct {
 	Role     Role           `json:"role,omitempty" level:"6"`
 	// Authorizer is nil if the node has none, and below feature level 7.
 	Authorizer *Authorizer `json:"authorizer,omitempty" level:"7"`
+	// Defaults is nil if they are unknown, as below feature level 12.
+	Defaults *Defaults `json:"defaults,omitempty" level:"12"`
 
 	// Fenced: not heard of for some time. No new replica or leader is put there.
 	Fenced bool `json:"fenced,omitempty"`
@@ -51,6 +54,20 @@ type Authorizer struct {
 // Equal reports whether both are nil or have the same settings.
 func (a *Authorizer) Equal(b *Authorizer) bool {
 	return a == b || a != nil && b != nil && a.AllowIfNoACL == b.AllowIfNoACL && slices.Equal(a.SuperUsers, b.SuperUsers)
+}
+
+// Defaults holds the topic defaults in a node's file, so that the controller can enforce what that node describes.
+type Defaults struct {
+	// Values is the result of config.Static.TopicDefaults.
+	Values map[string]string `json:"values,omitempty"`
+}
+
+// Equal reports whether both are nil or have the same values.
+func (d *Defaults) Equal(other *Defaults) bool {
+	if d == nil || other == nil {
+		return d == other
+	}
+	return maps.Equal(d.Values, other.Values)
 }
 
 // VoteWish is whether a broker is to vote on the metadata; the controller goes by it when it chooses
@@ -100,7 +117,8 @@ func (n *Node) equal(o Node) bool {
 		n.Directory == o.Directory && n.Incarnation == o.Incarnation && n.Rack == o.Rack &&
 		n.Peer == o.Peer && slices.Equal(n.Endpoints, o.Endpoints) &&
 		slices.Equal(n.Features, o.Features) && n.Fenced == o.Fenced && n.Draining == o.Draining &&
-		n.Stopping == o.Stopping && n.Vote == o.Vote && n.Role == o.Role && n.Authorizer.Equal(o.Authorizer)
+		n.Stopping == o.Stopping && n.Vote == o.Vote && n.Role == o.Role && n.Authorizer.Equal(o.Authorizer) &&
+		n.Defaults.Equal(o.Defaults)
 }
 
 // supports gives the broker's range of a feature; 0 to 0 when it knows none.

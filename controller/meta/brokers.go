@@ -29,7 +29,7 @@ func (e *execution) registerAs(id kafkaproto.NodeID, c RegisterBroker) (Result, 
 	n := Node{
 		ID: id, Version: 1, Epoch: e.image.version + 1, Directory: c.Directory,
 		Incarnation: c.Incarnation, Rack: c.Rack, Endpoints: slices.Clone(c.Endpoints), Peer: c.Peer,
-		Features: slices.Clone(c.Features), Role: c.Role, Authorizer: c.Authorizer,
+		Features: slices.Clone(c.Features), Role: c.Role, Authorizer: c.Authorizer, Defaults: c.Defaults,
 	}
 	for _, f := range e.image.features {
 		if _, implied := groupFeature(f.Name); implied {

@@ -15,6 +15,7 @@ type RegisterBroker struct {
 	Features    []FeatureRange
 	Role        Role        `level:"6"`
 	Authorizer  *Authorizer `level:"7"`
+	Defaults    *Defaults   `level:"12"`
 }
 
 // BrokerRegistered answers RegisterBroker. DUPLICATE_BROKER_REGISTRATION: the number belongs to

@@ -11,14 +11,29 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// Protects reports whether a topic with these overrides is protected. A default in the file of any node counts, because that
+// node describes the topic as protected. static is the caller's own file.
+func (i *Image) Protects(static *config.Static, overrides map[string]string) bool {
+	for _, n := range i.nodes {
+		if n.Defaults != nil && n.Defaults.Values[config.ProtectionKey] == "true" {
+			static = config.StaticOf(n.Defaults.Values)
+			break
+		}
+	}
+	return config.NewLayers(static, i.BrokerConfig(""), nil).Protects(overrides)
+}
+
 // protects reports whether a topic is protected before the command. A command therefore cannot lift the protection and
 // make use of that.
-func (e *execution) protects(t *Topic) bool { return e.layers.Protects(t.Config) }
+func (e *execution) protects(t *Topic) bool { return e.image.Protects(e.env.Static, t.Config) }
 
 func protectedTopic(name, rule string) error {
 	return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is protected by %s, so %s. To lift the protection, run "+
 		"`sluice topic alter %[1]s -c %[2]s=false`.", name, config.ProtectionKey, rule)
 }
+
+// keepAdvice is for a request that removes the setting among others, as a tool does whose file lacks it.
+const keepAdvice = "To keep the protection, add " + config.ProtectionKey + "=true to the request, or to the file of the tool that sends it."
 
 // checkProtection rejects a change of settings under which a protected topic would delete more, and one that lifts a
 // protection among other things. The command's earlier changes count, because two harmless ones can combine.
@@ -28,6 +43,8 @@ func (e *execution) checkProtection(r AlterResource, record Record) error {
 		return e.checkProtectedTopic(r, change)
 	case brokerConfigRecord:
 		return e.checkProtectedDefaults(r, change)
+	case groupConfigRecord:
+		return e.checkProtectedGroup(r, change)
 	}
 	return nil
 }
@@ -62,13 +79,16 @@ func (e *execution) checkProtectedTopic(r AlterResource, change topicConfigRecor
 	}
 
 	next := after.Topic(r.Name).Config
-	if !e.layers.Protects(next) && !liftsAlone(r, change.Set, change.Delete) {
+	if !e.image.Protects(e.env.Static, next) && !liftsAlone(r, change.Set, change.Delete) {
+		if slices.Contains(change.Delete, config.ProtectionKey) {
+			return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is protected by %s, and this request would remove that setting. %s "+
+				"To lift it, run `sluice topic alter %[1]s -c %[2]s=false`.", t.Name, config.ProtectionKey, keepAdvice)
+		}
 		return protectedTopic(t.Name, "a request that lifts the protection must name that setting and change no other")
 	}
 
-	for _, broker := range configuredBrokers(after) {
-		old := e.layersOf(before, broker).Topic(t.Config)
-		if name := old.DeletesMore(e.layersOf(after, broker).Topic(next)); name != "" {
+	for _, broker := range e.distinctLayers(before, after) {
+		if name := broker.before.Topic(t.Config).DeletesMore(broker.after.Topic(next)); name != "" {
 			return protectedTopic(t.Name, name+" cannot be changed to delete more")
 		}
 	}
@@ -89,17 +109,16 @@ func (e *execution) checkProtectedDefaults(r AlterResource, change brokerConfigR
 		return err
 	}
 
-	lifts := e.layersOf(before, "").Protects(nil) && !e.layersOf(after, "").Protects(nil)
+	lifts := before.Protects(e.env.Static, nil) && !after.Protects(e.env.Static, nil)
 	if lifts && !liftsAlone(r, change.Set, change.Delete) {
-		return kafkaproto.Faultf(kerr.PolicyViolation, "A request that turns the default of %s off must name that setting "+
-			"and change no other.", config.ProtectionKey)
+		text := "A request that turns the default of " + config.ProtectionKey + " off must name that setting and change no other."
+		if slices.Contains(change.Delete, config.ProtectionKey) {
+			text += " " + keepAdvice
+		}
+		return kafkaproto.Faultf(kerr.PolicyViolation, "%s", text)
 	}
 
-	brokers := []string{change.Broker}
-	if change.Broker == "" {
-		brokers = configuredBrokers(after)
-	}
-
+	brokers := e.distinctLayers(before, after)
 	for t := range e.image.Topics() {
 		if t.Internal || !e.protects(t) { // A protected default must not freeze the settings of the coordinators' topics.
 			continue
@@ -107,11 +126,36 @@ func (e *execution) checkProtectedDefaults(r AlterResource, change brokerConfigR
 
 		overrides := after.TopicByID(t.ID).Config
 		for _, broker := range brokers {
-			old := e.layersOf(before, broker).Topic(overrides)
-			if name := old.DeletesMore(e.layersOf(after, broker).Topic(overrides)); name != "" {
+			if name := broker.before.Topic(overrides).DeletesMore(broker.after.Topic(overrides)); name != "" {
 				return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is protected by %s, and would delete more with this "+
 					"default. Set %s on the topic first.", t.Name, config.ProtectionKey, name)
 			}
+		}
+	}
+	return nil
+}
+
+// checkProtectedGroup rejects settings under which a share group finishes more records unprocessed, if a protected topic
+// then deletes them.
+func (e *execution) checkProtectedGroup(r AlterResource, change groupConfigRecord) error {
+	old, next := e.layers.Group(e.image.GroupConfig(r.Name)).Share, e.layers.Group(change.Config).Share
+	next.ResetIsSet = false // A listed group starts at the first record in any case.
+	if !next.Skips(&old) {
+		return nil
+	}
+
+	rule := "group " + r.Name + " must keep a copy of each job that becomes a dead letter"
+	if next.Filter != "" && next.Filter != old.Filter {
+		rule = "group " + r.Name + " cannot get a new " + config.ShareFilterKey + ", under which the other jobs are deleted"
+	}
+
+	for t := range e.image.Topics() {
+		copied := r.Mirrored && e.image.Mirrored(t.Name) != nil // The source has these settings, and the copy follows its log start.
+		if t.Config[config.AckedGroupsKey] == "" || copied || !e.protects(t) {
+			continue
+		}
+		if slices.Contains(e.layers.Topic(t.Config).AckedGroups, r.Name) {
+			return protectedTopic(t.Name, rule)
 		}
 	}
 	return nil
@@ -136,14 +180,45 @@ func changesTopicDefault(change brokerConfigRecord) bool {
 	return false
 }
 
-// configuredBrokers returns each broker that has dynamic settings, and "" for all others.
-func configuredBrokers(i *Image) []string {
-	names := append(slices.Collect(maps.Keys(i.brokers)), "")
-	slices.Sort(names)
-	return slices.Compact(names)
-}
+// brokerLayers is a broker's defaults before and after a change.
+type brokerLayers struct{ before, after *config.Layers }
 
-// layersOf returns a broker's defaults. The static ones are this node's, which stand for all.
-func (e *execution) layersOf(i *Image, broker string) *config.Layers {
-	return config.NewLayers(e.env.Static, i.BrokerConfig(""), i.BrokerConfig(broker))
+// distinctLayers returns the defaults of the brokers, once for all that have the same. The controller's file stands for
+// those that have registered none.
+func (e *execution) distinctLayers(before, after *Image) []brokerLayers {
+	files := make(map[string]*Defaults)
+	for name := range after.brokers {
+		if name != "" {
+			files[name] = nil
+		}
+	}
+	for _, n := range after.Brokers() {
+		files[nodeName(n.ID)] = n.Defaults
+	}
+	if len(files) == 0 {
+		files[""] = nil
+	}
+
+	var kept []string
+	var all []brokerLayers
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		alike := func(other string) bool {
+			return files[name].Equal(files[other]) && maps.Equal(before.BrokerConfig(name), before.BrokerConfig(other)) &&
+				maps.Equal(after.BrokerConfig(name), after.BrokerConfig(other))
+		}
+		if slices.ContainsFunc(kept, alike) {
+			continue
+		}
+		kept = append(kept, name)
+
+		static := e.env.Static
+		if file := files[name]; file != nil {
+			static = config.StaticOf(file.Values)
+		}
+		all = append(all, brokerLayers{
+			before: config.NewLayers(static, before.BrokerConfig(""), before.BrokerConfig(name)),
+			after:  config.NewLayers(static, after.BrokerConfig(""), after.BrokerConfig(name)),
+		})
+	}
+	return all
 }

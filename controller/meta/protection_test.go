@@ -161,14 +161,89 @@ func TestLiftingIsARequestOfItsOwn(t *testing.T) {
 	wantProtected(t, "with another setting", lastError(t, m, onTopic(lift+" segment.ms=1000")))
 
 	omitted := m.do(t, AlterConfigs{Resources: []AlterResource{onTopic("")}, Replace: true})
-	wantProtected(t, "by omission", omitted.(AlterConfigsResult).Resources[0].Err)
+	wantProtected(t, "by omission", omitted.(AlterConfigsResult).Resources[0].Err, "add "+protect)
+	wantProtected(t, "by deletion, with another setting", lastError(t, m, onTopic(config.ProtectionKey+" segment.ms=1000")), "add "+protect)
 	checkErr(t, "by deletion", lastError(t, m, onTopic(config.ProtectionKey)), "")
 
 	checkErr(t, "on one broker", lastError(t, m, onBroker("1", protect)), "INVALID_REQUEST")
 	checkErr(t, "default", lastError(t, m, onBroker("", protect)), "")
 	wantProtected(t, "default with another setting", lastError(t, m, onBroker("", lift+" max.connections=9")))
+	wantProtected(t, "default by deletion", lastError(t, m, onBroker("", config.ProtectionKey+" max.connections=9")), "add "+protect)
 	wantProtected(t, "used at once", lastError(t, m, onBroker("", lift), onTopic("retention.ms=1")))
 	checkErr(t, "used later", lastError(t, m, onTopic("retention.ms=1")), "")
+}
+
+// registerFile registers a broker again, with the topic defaults in its file.
+func registerFile(t tb, m *machine, id kafkaproto.NodeID, file map[string]string) {
+	static, _, err := config.NewStatic(config.Layer{Name: "file", Values: file})
+	if err != nil {
+		t.Fatalf("%v", err)
+	}
+
+	m.do(t, RegisterBroker{
+		ID: id, Directory: m.image.Node(id).Directory, Features: featureRanges(feature.Newest()),
+		Defaults: &Defaults{Values: static.TopicDefaults()},
+	})
+}
+
+func TestDefaultInTheFileOfAnotherNodeProtects(t *testing.T) {
+	m := protectingMachine(t, feature.Level12, nil, "")
+	registerFile(t, m, 2, map[string]string{config.ProtectionKey: "TRUE"})
+	wantProtected(t, "deletion", deletionError(t, m, TopicRef{Name: "t"}))
+	wantProtected(t, "retention", lastError(t, m, onTopic("retention.ms=7")))
+	wantProtected(t, "default retention", lastError(t, m, onBroker("", "log.retention.ms=7")))
+	wantProtected(t, "lift with another setting", lastError(t, m, onBroker("", lift+" max.connections=9")))
+
+	checkErr(t, "lift", lastError(t, m, onBroker("", lift)), "")
+	checkErr(t, "lifted", lastError(t, m, onTopic("retention.ms=7")), "")
+
+	checkErr(t, "back to the files", lastError(t, m, onBroker("", config.ProtectionKey)), "")
+	registerFile(t, m, 2, nil)
+	checkErr(t, "removed from the file", deletionError(t, m, TopicRef{Name: "t"}), "")
+}
+
+// The controller's own retention of seven days applies to no replica.
+func TestProtectionComparesWithTheBrokersRetention(t *testing.T) {
+	const twoDays, twoWeeks = "retention.ms=172800000", "retention.ms=1209600000"
+	m := protectingMachine(t, feature.Level12, nil, protect)
+	registerFile(t, m, 1, map[string]string{"log.retention.hours": "24"})
+	registerFile(t, m, 2, map[string]string{"log.retention.hours": "-1"})
+	wantProtected(t, "less than one broker keeps", lastError(t, m, onTopic(twoWeeks)), "retention.ms")
+
+	registerFile(t, m, 2, map[string]string{"log.retention.hours": "24"})
+	checkErr(t, "more than the brokers keep", lastError(t, m, onTopic(twoDays)), "")
+	wantProtected(t, "back to the brokers' default", lastError(t, m, onTopic("retention.ms")), "retention.ms")
+}
+
+func TestGroupOfAProtectedQueueSkipsNoMore(t *testing.T) {
+	const (
+		queue   = "retention.policy=acked retention.acked.groups=jobs "
+		letters = config.DeadLetterTopicKey + "=dlq.t " + config.DeadLetterCopyKey + "=true"
+	)
+	for _, c := range []struct{ group, has, change, rejected string }{
+		{group: "jobs", change: "share.filter=key='a'", rejected: "share.filter"},
+		{group: "jobs", has: "share.filter=key='a'", change: "share.filter=key='b'", rejected: "share.filter"},
+		{group: "jobs", has: "share.filter=key='a'", change: "share.filter=key='a' share.order=key"},
+		{group: "jobs", has: "share.filter=key='a'", change: "share.filter"},
+		{group: "unlisted", change: "share.filter=key='a'"},
+		{group: "jobs", change: "share.auto.offset.reset=latest"},
+		{group: "jobs", has: letters, change: config.DeadLetterTopicKey, rejected: "dead letter"},
+		{group: "jobs", has: letters, change: config.DeadLetterCopyKey + "=false", rejected: "dead letter"},
+		{group: "jobs", has: letters, change: config.DeadLetterTopicKey + "=dlq.other"},
+	} {
+		what := fmt.Sprintf("%q with %q on %s", c.change, c.has, c.group)
+		onGroup := func(words string) AlterResource {
+			return AlterResource{Type: ResourceGroup, Name: c.group, Ops: opsOf(words)}
+		}
+
+		m := protectingMachine(t, feature.Level11, nil, queue)
+		checkErr(t, what+", before", lastError(t, m, onGroup(c.has), onTopic(protect)), "")
+		if c.rejected != "" {
+			wantProtected(t, what, lastError(t, m, onGroup(c.change)), c.rejected)
+			checkErr(t, what+", lift", lastError(t, m, onTopic(lift)), "")
+		}
+		checkErr(t, what, lastError(t, m, onGroup(c.change)), "")
+	}
 }
 
 // probe is a record in a log, as far as retention can tell.
@@ -185,8 +260,8 @@ func (p probe) deletedUnder(s *config.Topic) bool {
 }
 
 // keptProbes returns the probes that a broker keeps in the topic t.
-func keptProbes(m *machine, broker string) []probe {
-	layers := config.NewLayers(m.env.Static, m.image.BrokerConfig(""), m.image.BrokerConfig(broker))
+func keptProbes(m *machine, broker string, file *config.Static) []probe {
+	layers := config.NewLayers(file, m.image.BrokerConfig(""), m.image.BrokerConfig(broker))
 	settings := layers.Topic(m.image.Topic("t").Config)
 
 	var kept []probe
@@ -221,7 +296,19 @@ func TestNoSettingsDeleteMoreOfAProtectedTopic(t *testing.T) {
 	}
 
 	rapid.Check(t, func(t *rapid.T) {
-		m := protectingMachine(t, feature.Level11, nil, "")
+		m := protectingMachine(t, feature.Level12, nil, "")
+		files := map[string]*config.Static{"1": m.env.Static, "2": m.env.Static}
+		for id := range kafkaproto.NodeID(2) {
+			op := drawChange(t, "").Ops[0]
+			if op.Value == nil || (*op.Value == "-1" && op.Name == "log.cleaner.min.compaction.lag.ms") { // The latter is invalid.
+				continue
+			}
+
+			file := map[string]string{op.Name: *op.Value}
+			registerFile(t, m, id+1, file)
+			files[nodeName(id+1)] = config.StaticOf(file)
+		}
+
 		request := func() {
 			var resources []AlterResource
 			for _, target := range rapid.Permutation([]string{"t", "", "2"}).Draw(t, "targets") {
@@ -237,10 +324,10 @@ func TestNoSettingsDeleteMoreOfAProtectedTopic(t *testing.T) {
 		}
 
 		for range 8 {
-			before := map[string][]probe{"1": keptProbes(m, "1"), "2": keptProbes(m, "2")}
+			before := map[string][]probe{"1": keptProbes(m, "1", files["1"]), "2": keptProbes(m, "2", files["2"])}
 			request()
 			for broker, probes := range before {
-				kept := keptProbes(m, broker)
+				kept := keptProbes(m, broker, files[broker])
 				if i := slices.IndexFunc(probes, func(p probe) bool { return !slices.Contains(kept, p) }); i >= 0 {
 					t.Fatalf("broker %s now deletes %+v", broker, probes[i])
 				}

@@ -59,5 +59,6 @@ func (r *replicated) registration() meta.RegisterBroker {
 		Endpoints: c.o.Endpoints, Peer: r.g.Peer, Incarnation: r.g.Incarnation,
 		Role:       roleAt(roleOf(c.o.Config.Static()), c.Image().FeatureLevel()),
 		Authorizer: authorizerAt(authorizerOf(c.o.Config.Static()), c.Image().FeatureLevel()),
+		Defaults:   defaultsAt(defaultsOf(c.o.Config.Static()), c.Image().FeatureLevel()),
 	}
 }

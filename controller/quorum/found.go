@@ -244,6 +244,7 @@ type joining struct {
 	Role    meta.Role  `json:"role,omitempty" level:"6"`
 
 	Authorizer *meta.Authorizer `json:"authorizer,omitempty" level:"7"`
+	Defaults   *meta.Defaults   `json:"defaults,omitempty" level:"12"`
 }
 
 // joined answers it.
@@ -260,7 +261,7 @@ func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error
 	own, role := f.mu.machine.own, roleOf(f.o.Static)
 	body, err := json.Marshal(joining{V: joinVersion(role), Role: role, Directory: own.Directory, Node: own.Node, Wants: f.mu.machine.wants(),
 		Peer: f.o.Peer, Rack: f.o.Rack, Endpoints: f.o.Endpoints, Incarnation: f.o.Incarnation, New: true, Seed: f.Seed(), History: f.history,
-		Features: featureRanges(feature.Newest()), Authorizer: authorizerOf(f.o.Static)})
+		Features: featureRanges(feature.Newest()), Authorizer: authorizerOf(f.o.Static), Defaults: defaultsOf(f.o.Static)})
 	if err != nil {
 		return nil, err
 	}
@@ -324,7 +325,7 @@ func (r *replicated) knock() {
 	id, role := r.c.identity, roleOf(r.c.o.Config.Static())
 	body, err := json.Marshal(joining{V: joinVersion(role), Role: role, Directory: id.Directory, Node: id.NodeID, Peer: r.g.Peer,
 		Wants: r.g.Membership.PeerID(), Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation, History: r.self.atStart,
-		Features: featureRanges(feature.Newest()), Authorizer: authorizerOf(r.c.o.Config.Static())})
+		Features: featureRanges(feature.Newest()), Authorizer: authorizerOf(r.c.o.Config.Static()), Defaults: defaultsOf(r.c.o.Config.Static())})
 	if err != nil {
 		panic(fmt.Sprint("join request: ", err)) // plain values
 	}

@@ -91,7 +91,7 @@ func checkBrokerSettings(cmd meta.AlterConfigs, finalized, controller feature.Le
 
 // restoreFeatures registers this broker again if an image has lost its features. A level 1 broker drops
 // them when it relays a join request, and that request can be committed after the regular registration.
-// It also registers the broker role once level 6 is finalized, and the authorizer once level 7 is.
+// It also registers the broker role once level 6 is finalized, the authorizer at level 7, and the topic defaults at level 12.
 func (r *replicated) restoreFeatures(img *meta.Image) {
 	select {
 	case <-r.enrolled:
@@ -103,7 +103,7 @@ func (r *replicated) restoreFeatures(img *meta.Image) {
 		return
 	}
 	want := r.registration()
-	if n.FeatureLevel() == feature.Newest() && n.Role == want.Role && n.Authorizer.Equal(want.Authorizer) {
+	if n.FeatureLevel() == feature.Newest() && n.Role == want.Role && n.Authorizer.Equal(want.Authorizer) && n.Defaults.Equal(want.Defaults) {
 		return
 	}
 	r.c.Submit(want, func(_ meta.Result, err error) {

@@ -144,7 +144,7 @@ func (r *replicated) admit(j joining) (none meta.BrokerRegistered, err error) {
 	img := c.Image()
 	register := meta.RegisterBroker{ID: j.Node, Directory: j.Directory, Rack: j.Rack, Endpoints: j.Endpoints, Peer: j.Peer,
 		Incarnation: j.Incarnation, Features: j.Features, Role: roleAt(j.Role, img.FeatureLevel()),
-		Authorizer: authorizerAt(j.Authorizer, img.FeatureLevel())}
+		Authorizer: authorizerAt(j.Authorizer, img.FeatureLevel()), Defaults: defaultsAt(j.Defaults, img.FeatureLevel())}
 	known := img.NodeOf(j.Directory)
 	if j.History.misses(runOf(known)) {
 		return none, kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "%v", errOlderCopy)

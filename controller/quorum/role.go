@@ -51,6 +51,16 @@ func authorizerAt(a *meta.Authorizer, level feature.Level) *meta.Authorizer {
 	return a
 }
 
+func defaultsOf(s *config.Static) *meta.Defaults { return &meta.Defaults{Values: s.TopicDefaults()} }
+
+// defaultsAt returns the topic defaults to register at a feature level.
+func defaultsAt(d *meta.Defaults, level feature.Level) *meta.Defaults {
+	if level < feature.Level12 {
+		return nil
+	}
+	return d
+}
+
 func joinVersion(role meta.Role) int {
 	if role == meta.RoleController {
 		return controllerJoinVersion

@@ -57,7 +57,8 @@ var summaries = [...]string{
 	Level10: "internal topics with at least the replicas that their settings ask for; wider windows for snapshots; " +
 		"preferred racks for leaders; replication through the bucket",
 	Level11: "protected topics",
-	Level12: "restores of single topics; a dynamic delete delay; a dynamic floor of free space for repairs",
+	Level12: "restores of single topics; a dynamic delete delay; a dynamic floor of free space for repairs; " +
+		"topic defaults in the registrations of nodes",
 }
 
 // Newest returns the highest level that this release supports.

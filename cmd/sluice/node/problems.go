@@ -106,6 +106,7 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 		return append(all, restoreRunning)
 	}
 	all = append(all, n.leaderRackProblems(img)...)
+	all = append(all, n.defaultProblems(img)...)
 	if img.SettingsUnconfirmed() {
 		all = append(all, ext.Unconfirmed)
 	}

@@ -234,6 +234,11 @@ var sections = []struct {
 		{Name: "authorizer_differs", Severity: either, Readers: Public, Page: "security/acls",
 			Cause:  "A node allows everyone (error) or has a super user (warning), and another does not.",
 			Remedy: "Give all nodes the same settings and restart them."},
+		{Name: "defaults_differ", Severity: Warning, Readers: Public, Page: "reference/cluster",
+			Cause: "A broker's file sets `num.partitions`, `default.replication.factor`, `sluice.remote.storage.enable.default` or " +
+				"`sluice.deletion.protection`, and another node has another value. A new topic gets the active controller's values. " +
+				"The protection applies if any node has it. Below feature level 12 the nodes cannot compare, so each one with the protection warns.",
+			Remedy: "Give all brokers and controllers the same value, and restart them. Below level 12, run `sluice cluster upgrade`."},
 		{Name: "groups_unused", Severity: Warning, Readers: Public, Page: "security/acls",
 			Cause: "A node has a [groups claim](../security/acls.md#acls-for-groups-of-users) below feature level 7. Or one of its listeners accepts " +
 				"tokens without one, and a group has a Deny.",

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"fmt"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// defaultProblems reports the settings in this broker's file that the controller applies, and that another node does not
+// share. A setting that only the controllers have is no problem, because nobody relies on the broker's value then.
+func (n *Node) defaultProblems(img *meta.Image) (all []host.Problem) {
+	self, dynamic := n.controller.NodeID(), img.BrokerConfig("")
+	for _, name := range config.ControllerDefaults() {
+		own, _, set := n.o.Static.Lookup(name)
+		if _, overridden := dynamic[name]; !set || overridden {
+			continue
+		}
+
+		if name == config.ProtectionKey && own == "true" && len(img.Nodes()) > 1 && img.FeatureLevel() < feature.Level12 {
+			all = append(all, host.Problem{
+				Kind:   "defaults_differ",
+				Text:   fmt.Sprintf("node %d has %s=true, which below feature level 12 applies only if the active controller has it too", self, name),
+				Remedy: fmt.Sprintf(`run "sluice cluster upgrade", or "sluice config set broker %s=true"`, name),
+			})
+		}
+
+		for _, other := range img.Nodes() {
+			if other.ID == self || other.Defaults == nil {
+				continue
+			}
+
+			if theirs := config.StaticOf(other.Defaults.Values).Get(name); theirs != own {
+				all = append(all, host.Problem{
+					Kind:   "defaults_differ",
+					Text:   fmt.Sprintf("node %d has %s=%s, but node %d has %s", self, name, own, other.ID, theirs),
+					Remedy: "give all brokers and controllers the same value, and restart them",
+				})
+				break
+			}
+		}
+	}
+	return all
+}
