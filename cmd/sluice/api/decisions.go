@@ -90,7 +90,7 @@ func (r *Request) subject(kind samples.Kind, code string, resource acl.Resource)
 // the error's standard description.
 func (r *Request) rejected(resource acl.Resource, code int16, message string) {
 	known := kerr.TypedErrorForCode(code)
-	remedy, notable := remedyFor(known)
+	remedy, notable := remedyFor(kmsg.Key(r.Key), known)
 	if !notable {
 		return
 	}

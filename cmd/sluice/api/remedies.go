@@ -3,6 +3,8 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 const (
@@ -48,6 +50,22 @@ var remedies = map[*kerr.Error]string{
 	kerr.UnsupportedCompressionType: "upgrade the client",
 }
 
+type requestError struct {
+	key kmsg.Key
+	err *kerr.Error
+}
+
+// requestRemedies replaces the advice that refers to the client's error, where the response may have no message: that of
+// DeleteTopics has none before version 5, and that of DeleteRecords never has one.
+var requestRemedies = map[requestError]string{
+	{kmsg.DeleteTopics, kerr.PolicyViolation}: "to delete a protected topic, first set " + config.ProtectionKey + "=false on it; " +
+		"a restore must finish or be cancelled",
+	{kmsg.DeleteTopics, kerr.TopicDeletionDisabled}:  "set delete.topic.enable=true on all brokers and controllers",
+	{kmsg.DeleteTopics, kerr.InvalidRequest}:         "name each topic once; before version 3, this error also means that delete.topic.enable is false",
+	{kmsg.DeleteRecords, kerr.PolicyViolation}:       "the topic needs a cleanup.policy with delete, and must be neither a view nor mirrored",
+	{kmsg.DeleteRecords, kerr.InvalidTopicException}: "check the topic's name; the records of an internal topic cannot be deleted",
+}
+
 // versionRemedy returns the advice for a request whose version is outside the range of its row.
 func versionRemedy(row *Row, version int16) string {
 	const (
@@ -69,7 +87,10 @@ func versionRemedy(row *Row, version int16) string {
 }
 
 // remedyFor returns the advice for an error, and whether the error is a decision about the client.
-func remedyFor(err *kerr.Error) (remedy string, notable bool) {
+func remedyFor(key kmsg.Key, err *kerr.Error) (remedy string, notable bool) {
+	if remedy, listed := requestRemedies[requestError{key, err}]; listed {
+		return remedy, true
+	}
 	if remedy, listed := remedies[err]; listed {
 		return remedy, remedy != ""
 	}
