@@ -2,6 +2,7 @@ package operations
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
@@ -67,12 +69,22 @@ func TestProtectedTopic(t *testing.T) {
 			t.Errorf("DeleteTopics: %+v", deleted)
 		}
 		s.Holds("orders", 0, 10)
+		s.Await(`(?s)DeleteTopics.*`+protection+"=false", "cluster clients")
 
 		var start kadm.Offsets
 		start.AddOffset("orders", 0, 4, -1)
 		trimmed, err := admin.DeleteRecords(t.Context(), start)
 		s.Must(errors.Join(err, trimmed.Error()))
 		s.Holds("orders", 4, 10)
+
+		const warning = `a client removed ` + protection + `, which lifts the protection.*"resource":"Topic:`
+		s.Sluice("topic create plain -p 1")
+		s.Sluice("topic alter plain --unset " + protection)
+		s.Sluice("topic alter orders --unset " + protection)
+		s.Poll("the warning", func() bool { return s.logLines(warning+"orders") == 1 })
+		if s.logLines(warning+"plain") > 0 {
+			t.Error("a warning about a topic that was not protected")
+		}
 
 		s.Sluice("topic alter orders -c " + protection + "=false")
 		s.Await("deleted topic orders", "topic delete orders --yes")
@@ -100,5 +112,74 @@ func TestProtectedQueue(t *testing.T) {
 
 		s.Sluice("topic alter dlq.jobs -c " + protection + "=false")
 		s.Await("deleted", "queue delete jobs --force --yes")
+
+		s.applyUnderProtection()
+	})
+}
+
+// applyUnderProtection declares queues whose settings a protected topic or its group would reject after the creation.
+func (s *rig) applyUnderProtection() {
+	const file = `queues:
+- name: mail
+  dead_letter_config: {retention.ms: 2592000000}
+  group_config: {share.filter: "key = 'eu'", share.order: key}
+- name: limited
+  config: {retention.policy: limits, retention.acked.groups: ""}
+`
+	applies := func(file string) {
+		s.T.Helper()
+		s.Must(s.Try("apply --yes -f -", file).Err())
+		s.Eventually(func() error {
+			r := s.Try("apply --dry-run -f -", file)
+			if r.Status != 0 || r.Stdout != "" {
+				return fmt.Errorf("the cluster differs from the file: %+v", r)
+			}
+			return nil
+		})
+	}
+
+	applies(file)
+	s.Expect(0, "2592000000", "config get topic dlq.mail retention.ms")
+	s.Expect(5, "share.filter", "config set group mail share.filter=key='EU' --yes")
+
+	s.Sluice("topic alter dlq.mail -c " + protection + "=false")
+	s.Await("deleted", "topic delete dlq.mail --yes")
+	applies(file)
+
+	own := func(queue, want string) {
+		s.T.Helper()
+		s.Await(want+` +topic`, "config get topic dlq."+queue+" "+protection)
+	}
+	applies(`queues: [{name: open, config: {` + protection + `: false}}]`)
+	own("open", "false")
+	applies(`queues: [{name: open, config: {` + protection + `: true}, group_config: {share.filter: "key = 'eu'"}}]`)
+	own("open", "true")
+	s.Sluice("queue alter open -c " + protection + "=false")
+	own("open", "false")
+	s.Sluice("queue create own -c " + protection + "=true")
+	own("own", "true")
+}
+
+// The controller enforces the protection that the broker describes, although its own file lacks the default.
+func TestProtectionInTheBrokersFileOnly(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		controllers, brokers := cluster.NewSeparate(t, 1, 1, cluster.Options{ReadyWithin: site.Patience})
+		brokers[0].Override(protection + "=true")
+		cluster.StartAll(t, append(controllers, brokers...))
+		s := site.Of(t, brokers...)
+		s.Sluice("topic create orders -p 1")
+		s.Produce("orders", 0, 10)
+
+		deleted, _ := kadm.NewClient(s.Connect()).DeleteTopic(t.Context(), "orders")
+		if !errors.Is(deleted.Err, kerr.PolicyViolation) {
+			t.Errorf("DeleteTopics: %+v", deleted)
+		}
+		s.Expect(5, protection, "topic alter orders -c retention.ms=7 --yes")
+		s.Holds("orders", 0, 10)
+
+		cleared := s.Problem("defaults_differ")
+		controllers[0].Override(protection + "=true")
+		controllers[0].Restart()
+		cleared()
 	})
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
@@ -28,16 +26,15 @@ func (s *Shop) createQueues(ctx context.Context) error {
 		topic.Replicas = -1
 		topic.Config = map[string]string{"segment.bytes": segmentBytes}
 		spec := queues.Spec{Topic: topic, KeepFinished: new(time.Hour), MaxHeld: 4}
+		if topic.Name == emails { // A queue keeps its dead letters until a redrive, which may never come.
+			spec.Letters = map[string]string{"retention.bytes": retentionBytes, "segment.bytes": segmentBytes}
+		}
+
 		if _, err := queues.Create(ctx, s.admin, spec, false); err != nil {
 			return err
 		}
 	}
-
-	// A queue keeps its dead letters until a redrive, which may never come.
-	return settings.Alter(ctx, s.admin, settings.Topic("dlq."+emails), []kadm.AlterConfig{
-		{Name: "retention.bytes", Value: new(retentionBytes)},
-		{Name: "segment.bytes", Value: new(segmentBytes)},
-	}, false)
+	return nil
 }
 
 // workInvoices finishes the backlog, if there is one and the visitor runs no worker, and leaves the group.

@@ -89,14 +89,14 @@ func (p *planner) updateTopic(ctx context.Context, c *service.Client, kind strin
 			if err != nil || kind != "queue" {
 				return err
 			}
-			return runFresh(ctx, c, finishQueue(t.Name))
+			return runFresh(ctx, c, finishQueue(t.Name, nil))
 		})
 	}
 	changes, ops := base.differences("", current.Config, t.Config)
 	if len(changes) > 0 {
 		p.changed = append(p.changed, t.Name)
 	}
-	return p.alterTopic(ctx, c, t.at, t.Name, changes, ops)
+	return p.alter(ctx, c, t.at, settings.Topic(t.Name), changes, ops)
 }
 
 // checkCounts rejects the partitions and replicas that apply cannot give an existing topic.
@@ -109,15 +109,6 @@ func (t topic) checkCounts(kind string, current topic) error {
 		return t.at.conflict("%s %s has %d partitions, which cannot be reduced to %d", kind, t.Name, current.Partitions, t.Partitions)
 	}
 	return nil
-}
-
-// alterTopic adds the step that changes the settings of a topic, which an earlier step may create.
-func (p *planner) alterTopic(ctx context.Context, c *service.Client, at place, name string, changes []Change, ops []kadm.AlterConfig) error {
-	if p.existing[name] == nil {
-		p.alterNew(at, name, changes, ops)
-		return nil
-	}
-	return p.alter(ctx, c, at, settings.Topic(name), changes, ops)
 }
 
 // alter validates a change of settings, notes the records that it deletes and adds its step.
@@ -150,17 +141,8 @@ func (p *planner) alter(ctx context.Context, c *service.Client, at place, r sett
 	return nil
 }
 
-// alterNew adds a step that changes the settings of a topic that an earlier step creates.
-func (p *planner) alterNew(at place, name string, changes []Change, ops []kadm.AlterConfig) {
-	p.addRepeatable(at, changes, func(ctx context.Context, c *service.Client) error {
-		return runFresh(ctx, c, func(ctx context.Context, c *service.Client) error {
-			return settings.Alter(ctx, c, settings.Topic(name), ops, false)
-		})
-	})
-}
-
-func finishQueue(name string) step {
-	return func(ctx context.Context, c *service.Client) error { return queues.Finish(ctx, c, name) }
+func finishQueue(name string, letters map[string]string) step {
+	return func(ctx context.Context, c *service.Client) error { return queues.Finish(ctx, c, name, letters) }
 }
 
 func (p *planner) queue(ctx context.Context, c *service.Client, q queue) error {
@@ -175,52 +157,81 @@ func (p *planner) queue(ctx context.Context, c *service.Client, q queue) error {
 	case !state.Exists || p.existing[t.Name] == nil:
 		return p.createQueue(ctx, c, q, state)
 	}
-	base, current := Change{Action: update, Kind: "queue", Name: t.Name}, *p.existing[t.Name]
-	if current.Config = state.Topic; state.Incomplete {
-		p.changed = append(p.changed, state.DeadLetterTopic)
-		p.addRepeatable(t.at, []Change{base.to("state", "complete")}, finishQueue(t.Name))
-	}
-	if err := p.updateTopic(ctx, c, "queue", current, t); err != nil {
-		return err
-	}
-	changes, ops := base.differences("group_config.", state.Group, q.GroupConfig)
-	if err := p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops); err != nil {
-		return err
-	}
-	changes, ops = base.differences("dead_letter_config.", state.DeadLetters, state.WithLetterLimit(q.DeadLetterConfig, t.Config))
-	return p.alterTopic(ctx, c, t.at, state.DeadLetterTopic, changes, ops)
+
+	q.Topic = t
+	return p.updateQueue(ctx, c, q, state)
 }
 
+func (p *planner) updateQueue(ctx context.Context, c *service.Client, q queue, state queues.State) error {
+	t := q.Topic
+	base, current := Change{Action: update, Kind: "queue", Name: t.Name}, *p.existing[t.Name]
+	current.Config = state.Topic
+	letters := state.WithLetterProtection(state.WithLetterLimit(q.DeadLetterConfig, t.Config), t.Config)
+	letterChanges, letterOps := base.differences("dead_letter_config.", state.DeadLetters, letters)
+
+	if state.Incomplete {
+		changes := []Change{base.to("state", "complete")}
+		if state.LacksLetters { // The step creates that topic with its settings, because a protected one would reject them later.
+			changes = append(changes, letterChanges...)
+			letterOps = nil
+		}
+		p.changed = append(p.changed, state.DeadLetterTopic)
+		p.addRepeatable(t.at, changes, finishQueue(t.Name, letters))
+	}
+
+	steps := []func() error{
+		func() error { return p.updateTopic(ctx, c, "queue", current, t) },
+		func() error {
+			changes, ops := base.differences("group_config.", state.Group, q.GroupConfig)
+			return p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops)
+		},
+	}
+	if t.Config[config.ProtectionKey] == "true" && state.Topic[config.ProtectionKey] != "true" { // It would reject the group's new filter.
+		slices.Reverse(steps)
+	}
+	for _, plan := range steps {
+		if err := plan(); err != nil {
+			return err
+		}
+	}
+	return p.alter(ctx, c, t.at, settings.Topic(state.DeadLetterTopic), letterChanges, letterOps)
+}
+
+// createQueue creates each topic with its settings, because a protected one would reject some of them later.
 func (p *planner) createQueue(ctx context.Context, c *service.Client, q queue, state queues.State) error {
-	t, later := q.Topic, make(map[string]string)
+	t, retention := q.Topic, make(map[string]string)
 	t.Config = maps.Clone(t.Config)
-	for _, key := range []string{config.RetentionPolicyKey, config.AckedGroupsKey} { // The creation of a queue sets these.
+	for _, key := range []string{config.RetentionPolicyKey, config.AckedGroupsKey} {
 		if value, ok := t.Config[key]; ok {
-			later[key] = value
+			retention[key] = value
 			delete(t.Config, key)
 		}
 	}
-	spec := queues.Spec{Topic: t.spec(), Group: q.GroupConfig, TierLetters: q.DeadLetterConfig[config.RemoteEnableKey]}
+	spec := queues.Spec{Topic: t.spec(), Group: q.GroupConfig, Retention: retention, Letters: q.DeadLetterConfig}
 	planned, err := queues.Create(ctx, c, spec, true)
-	if err == nil && len(q.DeadLetterConfig) > 0 && p.existing[state.DeadLetterTopic] == nil {
-		_, err = topics.Create(ctx, c, state.DeadLetterSpec(q.DeadLetterConfig, spec.Topic.Replicas), true)
-	}
 	if err != nil {
 		return t.at.wrap(err)
 	}
-	p.changed = append(p.changed, t.Name, state.DeadLetterTopic)
+
 	base := Change{Action: create, Kind: "queue", Name: t.Name}
-	p.addRepeatable(t.at, t.creation("queue", planned.Partitions, planned.Replicas), func(ctx context.Context, c *service.Client) error {
+	retentionChanges, _ := base.differences("", nil, retention)
+	changes := append(t.creation("queue", planned.Partitions, planned.Replicas), retentionChanges...)
+	letterChanges, letterOps := base.differences("dead_letter_config.", nil, q.DeadLetterConfig)
+	if state.LacksLetters { // Otherwise the settings may delete records, which needs a confirmation.
+		changes = append(changes, letterChanges...)
+		letterOps = nil
+	}
+
+	p.changed = append(p.changed, t.Name, state.DeadLetterTopic)
+	p.addRepeatable(t.at, changes, func(ctx context.Context, c *service.Client) error {
 		_, err := queues.Create(ctx, c, spec, false)
 		return err
 	})
-	changes, ops := base.differences("", nil, later)
-	p.alterNew(t.at, t.Name, changes, ops)
-	changes, ops = base.differences("dead_letter_config.", nil, q.DeadLetterConfig)
-	if err := p.alterTopic(ctx, c, t.at, state.DeadLetterTopic, changes, ops); err != nil {
+	if err := p.alter(ctx, c, t.at, settings.Topic(state.DeadLetterTopic), letterChanges, letterOps); err != nil {
 		return err
 	}
-	changes, ops = base.differences("group_config.", nil, q.GroupConfig)
+
+	changes, ops := base.differences("group_config.", nil, q.GroupConfig)
 	return p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops)
 }
 

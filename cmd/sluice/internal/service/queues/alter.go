@@ -104,7 +104,7 @@ func (p *parts) steps(ctx context.Context, c *service.Client, spec Spec, given f
 		topic[keepKey], err = millis(*spec.KeepFinished)
 	}
 	topic = WithoutZeroKeep(ctx, c, topic)
-	for _, key := range []string{keepKey, config.RemoteEnableKey} {
+	for _, key := range []string{keepKey, config.RemoteEnableKey, config.ProtectionKey} {
 		if value, set := topic[key]; set {
 			letters[key] = value
 		}
@@ -132,5 +132,5 @@ func (a Alteration) AddPartitions(ctx context.Context, c *service.Client) error 
 	if err := topics.SetPartitions(ctx, c, a.Name, a.Partitions, false); err != nil {
 		return err
 	}
-	return Finish(ctx, c, a.Name)
+	return Finish(ctx, c, a.Name, nil)
 }

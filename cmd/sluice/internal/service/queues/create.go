@@ -46,6 +46,20 @@ func (s State) WithLetterLimit(letters, topic map[string]string) map[string]stri
 	return all
 }
 
+// WithLetterProtection returns the settings for the dead-letter topic with the protection that the new settings of the queue's
+// topic pass on: a changed value, or true if the dead-letter topic has none. The given settings take precedence.
+func (s State) WithLetterProtection(letters, topic map[string]string) map[string]string {
+	all := map[string]string{}
+	wanted, current := topic[config.ProtectionKey], s.Topic[config.ProtectionKey]
+	_, own := s.DeadLetters[config.ProtectionKey]
+	if (wanted != "" && wanted != current) || (wanted == "true" && !own) {
+		all[config.ProtectionKey] = wanted
+	}
+
+	maps.Copy(all, letters)
+	return all
+}
+
 // Spec describes a new queue. Its topic and its share group have the same name. A zero field selects the broker's default.
 type Spec struct {
 	Topic       topics.Spec
@@ -57,10 +71,12 @@ type Spec struct {
 	MaxDeliveries         int
 	// MaxHeld limits the jobs of one consumer. 0 selects 1, and -1 no limit.
 	MaxHeld int
-	// Group overrides the group settings that the other fields determine. Other keys are ignored.
+	// Group overrides the group settings that the other fields determine. Only a protected queue is created with its other keys.
 	Group map[string]string
-	// TierLetters is remote.storage.enable of the dead-letter topic. If it is empty, that topic follows the queue.
-	TierLetters string
+	// Retention overrides retention.policy and retention.acked.groups, which Topic cannot set.
+	Retention map[string]string
+	// Letters overrides the settings of the dead-letter topic, including those that follow the queue.
+	Letters map[string]string
 }
 
 func (s Spec) groupSettings(letters string) (all map[string]string, err error) {
@@ -126,7 +142,9 @@ type Created struct {
 // creation is a validated Spec.
 type creation struct {
 	parts
+	spec                   Spec
 	wanted                 map[string]string
+	protected              bool // the queue's topic is protected, or will be
 	topicSpec, lettersSpec topics.Spec
 	leftLetters            *int64 // the pending dead letters of an earlier queue; nil if unknown
 	result                 Created
@@ -155,6 +173,7 @@ func planCreate(ctx context.Context, c *service.Client, spec Spec) (cr creation,
 	if cr.parts, err = inspect(ctx, c, spec.Topic.Name); err != nil {
 		return cr, err
 	}
+	cr.spec = spec
 	if cr.wanted, err = spec.groupSettings(cr.lettersName); err != nil {
 		return cr, err
 	}
@@ -171,6 +190,7 @@ func planCreate(ctx context.Context, c *service.Client, spec Spec) (cr creation,
 	cr.topicSpec = spec.Topic
 	cr.topicSpec.Config = map[string]string{policyKey: "acked", groupsKey: cr.name}
 	maps.Copy(cr.topicSpec.Config, spec.Topic.Config)
+	maps.Copy(cr.topicSpec.Config, spec.Retention)
 	if err := cr.planKeeping(ctx, c, spec.KeepFinished); err != nil {
 		return cr, err
 	}
@@ -178,9 +198,6 @@ func planCreate(ctx context.Context, c *service.Client, spec Spec) (cr creation,
 		cr.leftLetters = countPending(ctx, c, cr.lettersName)
 	}
 	cr.lettersSpec = lettersSpec(cr.lettersName, spec.Topic.Replicas)
-	if spec.TierLetters != "" {
-		cr.lettersSpec.Config[config.RemoteEnableKey] = spec.TierLetters
-	}
 	if err := cr.conflict(); err != nil {
 		return cr, service.Errorf(service.Conflict, "cannot create queue %s: %w", cr.name, err)
 	}
@@ -212,8 +229,9 @@ func (cr *creation) planKeeping(ctx context.Context, c *service.Client, chosen *
 
 // conflict returns the reason why the existing parts are not those of this queue.
 func (cr *creation) conflict() error {
+	ownRetention := len(cr.spec.Retention) > 0 && cr.isQueue()
 	switch {
-	case cr.topic != nil && (!cr.ownsTopic() || !cr.ownsSettings()):
+	case cr.topic != nil && !ownRetention && (!cr.ownsTopic() || !cr.ownsSettings()):
 		return fmt.Errorf("topic %s already exists, and was not created as a queue", cr.name)
 	case cr.letters != nil && !cr.ownsLetters():
 		return fmt.Errorf("topic %s already exists, and was not created for this queue", cr.lettersName)
@@ -230,7 +248,8 @@ func (cr *creation) conflict() error {
 		return fmt.Errorf("topic %s has %s from an earlier queue; redrive them, or delete the queue", cr.lettersName, cr.letters.Contents())
 	}
 	for _, key := range slices.Sorted(maps.Keys(cr.settings)) {
-		if !cr.ownsSettings() || !slices.Contains(managedKeys, key) {
+		_, declared := cr.spec.Group[key]
+		if !cr.ownsSettings() || (!declared && !slices.Contains(managedKeys, key)) {
 			return fmt.Errorf("group %q already has the setting %s; remove it first", cr.name, key)
 		}
 	}
@@ -265,8 +284,16 @@ func (cr *creation) difference() error {
 	return fmt.Errorf("it already exists with other settings: %s", strings.Join(all, "; "))
 }
 
+// changes returns the group's settings. A protected queue needs all of them first, because it rejects a later filter.
 func (cr *creation) changes() (all []kadm.AlterConfig) {
-	for _, key := range managedKeys {
+	keys := slices.Clone(managedKeys)
+	for _, key := range slices.Sorted(maps.Keys(cr.spec.Group)) {
+		if cr.protected && !slices.Contains(keys, key) {
+			keys = append(keys, key)
+		}
+	}
+
+	for _, key := range keys {
 		if value, ok := cr.wanted[key]; ok {
 			all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
 		} else if _, set := cr.settings[key]; set {
@@ -282,6 +309,7 @@ func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 	maxBytes, tiered := cr.topicSpec.Config[maxBytesKey], cr.topicSpec.Config[config.RemoteEnableKey]
 	if cr.topic != nil {
 		tiered = settingOf(cr.topic, config.RemoteEnableKey)
+		cr.protected = cr.topic.Protected()
 		cr.result.Partitions, cr.result.Replicas, maxBytes = cr.topic.Partitions, cr.topic.Replicas, settingOf(cr.topic, maxBytesKey)
 	} else {
 		planned, err := planTopic(ctx, c, cr.topicSpec)
@@ -291,6 +319,8 @@ func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 		cr.result.Partitions, cr.result.Replicas = planned.Partitions, planned.Replicas
 		effective := planned.Response.Configs[maxBytesKey]
 		maxBytes = cmp.Or(effective.MaybeValue(), maxBytes)
+		protection := planned.Response.Configs[config.ProtectionKey]
+		cr.protected = protection.MaybeValue() == "true"
 		if err := settings.Alter(ctx, c, settings.Group(cr.name), cr.changes(), true); err != nil {
 			if errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), lockKey+" must be in the range") {
 				return fmt.Errorf("%w%s", err, c.Style.Advice(service.LockTooLong, cr.wanted[lockKey]))
@@ -301,14 +331,17 @@ func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 	if n, err := strconv.ParseInt(maxBytes, 10, 64); err == nil {
 		cr.lettersSpec.Config[maxBytesKey] = strconv.FormatInt(min(n+letterHeadroom, math.MaxInt32), 10)
 	}
-	if tiered != "" && cr.lettersSpec.Config[config.RemoteEnableKey] == "" { // a restore that brings back the queue must bring back its dead letters
+	if tiered != "" { // a restore that brings back the queue must bring back its dead letters
 		cr.lettersSpec.Config[config.RemoteEnableKey] = tiered
 	}
-	if keep := cmp.Or(cr.topicSpec.Config[keepKey], overrides(cr.topic)[keepKey]); keep != "" {
-		cr.lettersSpec.Config[keepKey] = keep
+	for _, key := range []string{keepKey, config.ProtectionKey} {
+		if value := cmp.Or(cr.topicSpec.Config[key], overrides(cr.topic)[key]); value != "" {
+			cr.lettersSpec.Config[key] = value
+		}
 	}
+	maps.Copy(cr.lettersSpec.Config, cr.spec.Letters)
 	if cr.letters != nil {
-		return nil
+		return cr.adaptLetters(ctx, c, true)
 	}
 	_, err := planTopic(ctx, c, cr.lettersSpec)
 	return err
@@ -338,31 +371,68 @@ func (cr *creation) apply(ctx context.Context, c *service.Client) error {
 			return err
 		}
 	}
-	return startGroup(ctx, c, cr.name, groupadmin.Share, cr.name, cr.result.Partitions)
+	if err := startGroup(ctx, c, cr.name, groupadmin.Share, cr.name, cr.result.Partitions); err != nil {
+		return err
+	}
+	return cr.checkFilter(ctx, c)
+}
+
+// checkFilter lets a broker compare the filter of a protected queue with the schemas of its topic, which did not exist when the
+// filter was set. It removes a filter that cannot work.
+func (cr *creation) checkFilter(ctx context.Context, c *service.Client) error {
+	filter := cr.spec.Group[config.ShareFilterKey]
+	if !cr.protected || filter == "" {
+		return nil
+	}
+
+	// A broker checks only a changed filter, and does so before the controller rejects it for the protection.
+	group := settings.Group(cr.name)
+	err := settings.Alter(ctx, c, group, []kadm.AlterConfig{{Name: config.ShareFilterKey, Value: new("(" + filter + ")")}}, true)
+	switch {
+	case errors.Is(err, kerr.PolicyViolation):
+		return nil
+	case errors.Is(err, kerr.InvalidConfig):
+		return errors.Join(err, settings.Alter(ctx, c, group, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: config.ShareFilterKey}}, false))
+	}
+	return err
 }
 
 // createLetters creates the dead-letter topic, or adapts that of an earlier attempt to a new queue.
 func (cr *creation) createLetters(ctx context.Context, c *service.Client) (err error) {
 	partitions := 1
-	var changes []kadm.AlterConfig
 	if cr.letters == nil {
 		_, err = topics.Create(ctx, c, cr.lettersSpec, false)
 	} else {
 		partitions = cr.letters.Partitions
-		for _, key := range []string{maxBytesKey, keepKey, config.RemoteEnableKey} {
-			value := cr.lettersSpec.Config[key]
-			if cr.topic == nil && value != "" && value != settingOf(cr.letters, key) && (key != config.RemoteEnableKey || value == "true") {
-				changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
-			}
-		}
-	}
-	if len(changes) > 0 {
-		err = settings.Alter(ctx, c, settings.Topic(cr.lettersName), changes, false)
+		err = cr.adaptLetters(ctx, c, false)
 	}
 	if err != nil {
 		return err
 	}
 	return startGroup(ctx, c, progressGroup(cr.lettersName), groupadmin.Classic, cr.lettersName, partitions)
+}
+
+// adaptLetters gives an existing dead-letter topic the settings of a new queue. It uses one request, because a protection among
+// them would reject a later one. It does not end the tiering or the protection of what the topic holds, unless the Spec says so.
+func (cr *creation) adaptLetters(ctx context.Context, c *service.Client, dryRun bool) error {
+	values := make(map[string]string)
+	for _, key := range []string{maxBytesKey, keepKey, config.RemoteEnableKey, config.ProtectionKey} {
+		value := cr.lettersSpec.Config[key]
+		if value != "" && !strings.EqualFold(value, "false") {
+			values[key] = value
+		}
+	}
+	maps.Copy(values, cr.spec.Letters)
+	maps.DeleteFunc(values, func(key, value string) bool { return value == settingOf(cr.letters, key) })
+	if cr.topic != nil || len(values) == 0 {
+		return nil
+	}
+
+	var changes []kadm.AlterConfig
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: new(values[key])})
+	}
+	return settings.Alter(ctx, c, settings.Topic(cr.lettersName), changes, dryRun)
 }
 
 // startGroup gives a group the position 0 in the partitions where it has none. Without a position, the group would block

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // State holds the settings that the parts of a queue override.
@@ -16,6 +17,8 @@ type State struct {
 	Exists, Incomplete        bool
 	DeadLetterTopic           string
 	Topic, Group, DeadLetters map[string]string
+	// LacksLetters means that the dead-letter topic does not exist.
+	LacksLetters bool
 }
 
 // Inspect returns the state of a queue, which need not exist.
@@ -26,7 +29,7 @@ func Inspect(ctx context.Context, c *service.Client, name string) (State, error)
 	}
 	return State{
 		Exists: p.isQueue(), Incomplete: p.letters == nil || p.group.Type == groupadmin.Missing, DeadLetterTopic: p.lettersName,
-		Topic: overrides(p.topic), Group: p.settings, DeadLetters: overrides(p.letters),
+		Topic: overrides(p.topic), Group: p.settings, DeadLetters: overrides(p.letters), LacksLetters: p.letters == nil,
 	}, nil
 }
 
@@ -47,13 +50,6 @@ func overrides(t *topics.Detail) map[string]string {
 	return values
 }
 
-// DeadLetterSpec describes the dead-letter topic with additional settings.
-func (s State) DeadLetterSpec(extra map[string]string, replicas int16) topics.Spec {
-	spec := lettersSpec(s.DeadLetterTopic, replicas)
-	maps.Copy(spec.Config, extra)
-	return spec
-}
-
 // WithoutDefaults leaves out the settings that every queue is created with.
 func (s State) WithoutDefaults(name string) State {
 	without := func(values, defaults map[string]string) map[string]string {
@@ -64,6 +60,7 @@ func (s State) WithoutDefaults(name string) State {
 	group, _ := Spec{}.groupSettings(s.DeadLetterTopic) // The zero Spec is valid.
 	letters := lettersSpec(s.DeadLetterTopic, -1).Config
 	letters[keepKey] = cmp.Or(s.Topic[keepKey], defaultKeepMs)
+	letters[config.ProtectionKey] = s.Topic[config.ProtectionKey]
 	s.Topic = without(s.Topic, map[string]string{policyKey: "acked", groupsKey: name, keepKey: defaultKeepMs})
 	s.Group, s.DeadLetters = without(s.Group, group), without(s.DeadLetters, letters)
 	return s
@@ -76,7 +73,8 @@ func lettersSpec(name string, replicas int16) topics.Spec {
 }
 
 // Finish creates what an existing queue lacks: its dead-letter topic, and its groups' positions in all partitions.
-func Finish(ctx context.Context, c *service.Client, name string) error {
+// letters overrides the settings of a new dead-letter topic.
+func Finish(ctx context.Context, c *service.Client, name string, letters map[string]string) error {
 	p, err := inspect(ctx, c, name)
 	if err != nil {
 		return err
@@ -84,7 +82,7 @@ func Finish(ctx context.Context, c *service.Client, name string) error {
 	if !p.isQueue() {
 		return service.Errorf(service.Conflict, "%s is not a queue", name)
 	}
-	cr := creation{parts: p, lettersSpec: lettersSpec(p.lettersName, int16(p.topic.Replicas))}
+	cr := creation{parts: p, spec: Spec{Letters: letters}, lettersSpec: lettersSpec(p.lettersName, int16(p.topic.Replicas))}
 	if err := cr.validate(ctx, c); err != nil {
 		return err
 	}

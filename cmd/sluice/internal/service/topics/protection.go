@@ -11,6 +11,9 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 )
 
+// Protected reports whether the topic has sluice.deletion.protection=true, as its own setting or as the default.
+func (d *Detail) Protected() bool { return d.protected }
+
 // requireUnprotected fails for a protected topic. The action is a past participle, such as "deleted".
 //
 // The controller rejects a deletion too. This check comes before a prompt, a dry run and the first of several steps.
