@@ -122,7 +122,7 @@ func (s *Static) Lookup(name string) (value, layer string, ok bool) {
 // With is s with more values on top: facts learnt while starting, such as the node id. The values
 // are not checked.
 func (s *Static) With(layer string, values map[string]string) *Static {
-	next := &Static{values: maps.Clone(s.values), origin: maps.Clone(s.origin)}
+	next := &Static{values: maps.Collect(maps.All(s.values)), origin: maps.Collect(maps.All(s.origin))} // s may be the zero value.
 	for name, value := range values {
 		next.values[name], next.origin[name] = value, layer
 	}

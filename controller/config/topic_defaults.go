@@ -1,23 +1,28 @@
 package config
 
-// ControllerDefaults returns the broker settings that the active controller applies when it creates or deletes a topic.
-func ControllerDefaults() []string {
-	return []string{"num.partitions", "default.replication.factor", remoteDefaultKey, ProtectionKey}
-}
+import "maps"
 
 // deletionKeys are the topic settings that DeletesMore compares and that have a broker default.
 var deletionKeys = []string{"cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "retention.ms", "retention.bytes"}
 
-// TopicDefaults returns those of the ControllerDefaults and of the defaults of retention and compaction that are set.
+// ControllerDefaults returns the values of this file that the active controller would apply when it creates or deletes a topic.
+func (s *Static) ControllerDefaults() map[string]string {
+	return s.subset("num.partitions", "default.replication.factor", remoteDefaultKey, ProtectionKey)
+}
+
+// TopicDefaults returns the ControllerDefaults, and this file's defaults for retention and compaction.
 func (s *Static) TopicDefaults() map[string]string {
-	names := ControllerDefaults()
+	values := s.ControllerDefaults()
 	for _, name := range deletionKeys {
 		key, _ := TopicKey(name)
 		for _, alias := range key.Aliases {
-			names = append(names, alias.Name)
+			maps.Copy(values, s.subset(alias.Name))
 		}
 	}
+	return values
+}
 
+func (s *Static) subset(names ...string) map[string]string {
 	values := make(map[string]string)
 	for _, name := range names {
 		if value, set := s.values[name]; set {
@@ -26,6 +31,3 @@ func (s *Static) TopicDefaults() map[string]string {
 	}
 	return values
 }
-
-// StaticOf returns the static layer of another node from its TopicDefaults. The map must not be changed afterwards.
-func StaticOf(defaults map[string]string) *Static { return &Static{values: defaults} }

@@ -62,6 +62,9 @@ type Defaults struct {
 	Values map[string]string `json:"values,omitempty"`
 }
 
+// Static returns the values as the static layer of that node.
+func (d *Defaults) Static() *config.Static { return new(config.Static).With("registration", d.Values) }
+
 // Equal reports whether both are nil or have the same values.
 func (d *Defaults) Equal(other *Defaults) bool {
 	if d == nil || other == nil {

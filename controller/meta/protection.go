@@ -16,7 +16,7 @@ import (
 func (i *Image) Protects(static *config.Static, overrides map[string]string) bool {
 	for _, n := range i.nodes {
 		if n.Defaults != nil && n.Defaults.Values[config.ProtectionKey] == "true" {
-			static = config.StaticOf(n.Defaults.Values)
+			static = n.Defaults.Static()
 			break
 		}
 	}
@@ -213,7 +213,7 @@ func (e *execution) distinctLayers(before, after *Image) []brokerLayers {
 
 		static := e.env.Static
 		if file := files[name]; file != nil {
-			static = config.StaticOf(file.Values)
+			static = file.Static()
 		}
 		all = append(all, brokerLayers{
 			before: config.NewLayers(static, before.BrokerConfig(""), before.BrokerConfig(name)),

@@ -306,7 +306,7 @@ func TestNoSettingsDeleteMoreOfAProtectedTopic(t *testing.T) {
 
 			file := map[string]string{op.Name: *op.Value}
 			registerFile(t, m, id+1, file)
-			files[nodeName(id+1)] = config.StaticOf(file)
+			files[nodeName(id+1)] = m.image.Node(id + 1).Defaults.Static()
 		}
 
 		request := func() {

@@ -2,6 +2,8 @@ package node
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
@@ -13,9 +15,10 @@ import (
 // share. A setting that only the controllers have is no problem, because nobody relies on the broker's value then.
 func (n *Node) defaultProblems(img *meta.Image) (all []host.Problem) {
 	self, dynamic := n.controller.NodeID(), img.BrokerConfig("")
-	for _, name := range config.ControllerDefaults() {
-		own, _, set := n.o.Static.Lookup(name)
-		if _, overridden := dynamic[name]; !set || overridden {
+	file := n.o.Static.ControllerDefaults()
+	for _, name := range slices.Sorted(maps.Keys(file)) {
+		own := file[name]
+		if _, overridden := dynamic[name]; overridden {
 			continue
 		}
 
@@ -32,7 +35,7 @@ func (n *Node) defaultProblems(img *meta.Image) (all []host.Problem) {
 				continue
 			}
 
-			if theirs := config.StaticOf(other.Defaults.Values).Get(name); theirs != own {
+			if theirs := other.Defaults.Static().Get(name); theirs != own {
 				all = append(all, host.Problem{
 					Kind:   "defaults_differ",
 					Text:   fmt.Sprintf("node %d has %s=%s, but node %d has %s", self, name, own, other.ID, theirs),
