@@ -5,7 +5,10 @@ package overload
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -163,7 +166,11 @@ func TestRelaxedLoadAloneIsNotSlowed(t *testing.T) {
 
 func TestOperatorSeesWhoIsSlowed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := start(t, 3, 1)
+		secret := filepath.Join(t.TempDir(), "secret")
+		site.Must(t, os.WriteFile(secret, []byte("long-enough-for-the-secret-of-the-peers"), 0o600))
+		r := startEmpty(t, 3, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"allow.everyone.if.no.acl.found=true", "sluice.peer.secret.file="+secret)
+		r.Sluice("topic create bulk -p 1 -r 3")
 		await := r.begin(lasting(5*time.Second, 1, 1, 1<<20))
 
 		cleared := r.Problem("writes_slowed")
@@ -173,6 +180,17 @@ func TestOperatorSeesWhoIsSlowed(t *testing.T) {
 		if !regexp.MustCompile(`sluice_writes_slowed_seconds_total\{cause="disk"\} [1-9]`).MatchString(r.GetAll("/metrics")) {
 			t.Error("the metric does not count the wait")
 		}
+
+		r.Sluice("acl create --principal ANONYMOUS --operation all --topic bulk")
+		r.Sluice("acl create --principal ANONYMOUS --operation describe --topic bulk --deny")
+		r.Await("may not describe has a problem of kind writes_slowed", "cluster health")
+		for _, command := range []string{"cluster health", "cluster latency", "cluster latency -o json"} {
+			if out := r.Sluice(command); strings.Contains(out, overload.ClientID) || strings.Contains(out, "bulk") {
+				t.Errorf("%s names a hidden topic or its writer:\n%s", command, out)
+			}
+		}
+		r.Expect(0, `"cause": "disk"`, "cluster latency -o json")
+		r.Sluice("acl delete --yes --permission deny --principal ANONYMOUS --topic bulk")
 
 		await()
 		cleared()

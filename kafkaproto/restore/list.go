@@ -19,4 +19,6 @@ type Listed struct {
 	IntactUntilMs int64 `json:"intact_until_ms,omitempty"`
 	// Lacking names up to ten topics of which an incomplete backup has lost records.
 	Lacking []string `json:"lacking,omitempty"`
+	// LackingHidden counts the further such topics that the client may not describe.
+	LackingHidden int `json:"lacking_hidden,omitempty"`
 }

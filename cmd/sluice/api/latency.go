@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
@@ -19,7 +17,7 @@ func (b *Broker) tagLatency(r *Request, request, response *kmsg.Tags) {
 	if !report.Denied {
 		report.Latency = b.Latency()
 		if s := report.Latency.Slowed; s != nil {
-			s.Topics = slices.DeleteFunc(s.Topics, func(name string) bool { return !r.permits(acl.Describe, acl.Topic(name)) })
+			s.Restrict(func(topic string) bool { return r.permits(acl.Describe, acl.Topic(topic)) })
 		}
 		if b.RoundTrips != nil {
 			report.RoundTrips = b.RoundTrips()

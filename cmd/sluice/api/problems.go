@@ -70,6 +70,9 @@ func visibleProblems(all []host.Problem, may func(acl.Resource) bool) (visible [
 		}
 		named := len(p.Topics)
 		p.Topics = slices.DeleteFunc(p.Topics, func(name string) bool { return !may(acl.Topic(host.TopicOf(name))) })
+		if len(p.Topics) < named && p.Kind == "writes_slowed" { // Its text names the writers of all its topics.
+			p = p.For(host.Clients)
+		}
 		hidden := named > 0 && len(p.Topics) == 0 || p.Group != "" && !may(acl.Group(p.Group))
 		if !hidden && (cluster || named > 0 || p.Group != "" || p.Kind == host.RestoreRunning) {
 			visible = append(visible, p)

@@ -26,5 +26,8 @@ func TestHealthReportsHiddenTopics(t *testing.T) {
 		for _, command := range []string{"cluster health", "cluster status", "cluster health -o json"} {
 			f.failsWith(command, 0, "not checked or counted without the Describe permission on them")
 		}
+		for _, flags := range []string{"", " --dry-run", " --dry-run -o json"} {
+			f.failsWith("cluster rebalance"+flags, 0, "omits 2 replicas of topics that you may not describe, with their bytes")
+		}
 	})
 }

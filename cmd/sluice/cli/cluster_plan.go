@@ -20,6 +20,8 @@ type planPage struct {
 	Loads []spreadRow `json:"loads"`
 	// Traffic is absent if the cluster does not report it.
 	Traffic []trafficRow `json:"traffic,omitempty"`
+	// Notes says what the figures omit.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // trafficRow is a broker's traffic, now and when all moves are done.
@@ -65,6 +67,9 @@ func (v *clusterView) plan(sizes reassign.Sizes, rates reassign.Rates) planPage 
 	p.Leaders = slices.DeleteFunc(v.toPreferred(), func(l leaderRow) bool {
 		return slices.ContainsFunc(p.Moves, func(m moveRow) bool { return l.id() == tp{m.Topic, m.Partition} })
 	})
+	if omitted := v.PlanOmission(); omitted != "" {
+		p.Notes = append(p.Notes, omitted)
+	}
 	return p
 }
 
@@ -152,6 +157,9 @@ func planText(w io.Writer, _ bool, pages []planPage) {
 		writeTable(w, []string{"PER BROKER", "NOW", "THEN"}, rows, false)
 	}
 	trafficText(w, p.Traffic)
+	for _, note := range p.Notes {
+		writeTo(w, "note: %s\n", note)
+	}
 }
 
 // trafficText prints nothing for a cluster that is nearly idle.

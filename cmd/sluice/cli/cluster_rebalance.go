@@ -65,6 +65,9 @@ func (e *env) rebalance(ctx context.Context, c *client, o *moveFlags) error {
 			for _, h := range p.Held {
 				e.say("%s", h)
 			}
+			for _, note := range p.Notes {
+				e.say("note: %s", note)
+			}
 			return nil
 		}
 		o.waiting = true

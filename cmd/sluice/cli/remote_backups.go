@@ -24,7 +24,7 @@ func (e *env) remoteBackupsCommand() *cobra.Command {
 		Long: `A backup is intact while the bucket has all records that it held. Retention, compaction and deletions remove their
 objects after sluice.remote.delete.delay.ms. INTACT-UNTIL is the earliest time for that; a stopped cluster
 deletes nothing. An incomplete backup still restores its settings and its other records. LACKING names up to ten
-affected topics.
+affected topics, and counts those that you may not describe.
 
 Pass a BACKUP or a TIME to the --backup of "sluice topic restore" or "sluice cluster restore".
 See "sluice docs backup-and-migration/backup".`,
@@ -63,9 +63,17 @@ func backupListing() listing[restore.Listed] {
 			{head: "TIME", cell: func(b restore.Listed) string { return backupTime(b.TimeMs) }},
 			{head: "STATE", cell: func(b restore.Listed) string { return string(b.State) }},
 			{head: "INTACT-UNTIL", cell: until},
-			{head: "LACKING", cell: func(b restore.Listed) string { return cmp.Or(strings.Join(b.Lacking, ","), "-") }},
+			{head: "LACKING", cell: lackingText},
 		},
 	}
+}
+
+func lackingText(b restore.Listed) string {
+	names := strings.Join(b.Lacking, ",")
+	if b.LackingHidden > 0 {
+		return strings.TrimSpace(fmt.Sprintf("%s (%d hidden)", names, b.LackingHidden))
+	}
+	return cmp.Or(names, "-")
 }
 
 func backupTime(ms int64) string { return objects.BackupTime(ms) }

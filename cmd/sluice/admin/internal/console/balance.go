@@ -20,6 +20,10 @@ func balancePage(r *request) (*page, error) {
 		p.add(notice{warn, "The balancer is disabled.", "Nothing moves until you run sluice cluster rebalance."})
 	}
 
+	if omitted := v.PlanOmission(); omitted != "" {
+		p.add(notice{warn, "Some topics are hidden.", sentence(omitted)})
+	}
+
 	moves := newTable("Next reassignments", "Partition", "From", "To", "To copy", "Reason")
 	for _, m := range firstPage(moves, plan.Moves) {
 		copies := absent

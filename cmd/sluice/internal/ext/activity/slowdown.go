@@ -39,6 +39,15 @@ type Slowdown struct {
 	// Clients and Topics are those with the most bytes, the heaviest first.
 	Clients []HeavyClient `json:"clients"`
 	Topics  []string      `json:"topics"`
+
+	// mainTopics has the topic to which each of Clients writes most. Topics includes these.
+	mainTopics map[HeavyClient]string
+}
+
+// Restrict removes the topics that a user may not describe, and the clients that mainly write to them.
+func (s *Slowdown) Restrict(mayDescribe func(topic string) bool) {
+	s.Topics = slices.DeleteFunc(s.Topics, func(topic string) bool { return !mayDescribe(topic) })
+	s.Clients = slices.DeleteFunc(s.Clients, func(c HeavyClient) bool { return !mayDescribe(s.mainTopics[c]) })
 }
 
 // Text returns the cause with the heaviest client and topic, or "" for nil.
@@ -100,6 +109,13 @@ type HeavyWriters struct {
 	since   time.Duration
 	clients tally[HeavyClient]
 	topics  tally[string]
+	flows   tally[flow]
+}
+
+// flow is what one client writes to one topic.
+type flow struct {
+	client HeavyClient
+	topic  string
 }
 
 // tally holds the bytes of the current period, and those of the one before.
@@ -116,14 +132,18 @@ func (t *tally[K]) add(key K, bytes int64) {
 
 func (t *tally[K]) rotate() { *t = tally[K]{previous: t.current} }
 
-func (t *tally[K]) heaviest() []K {
-	sums := make(map[K]int64)
+// ranked returns the keys with the heaviest first, and their bytes.
+func (t *tally[K]) ranked() (keys []K, sums map[K]int64) {
+	sums = make(map[K]int64)
 	maps.Copy(sums, t.previous)
 	for key, bytes := range t.current {
 		sums[key] += bytes
 	}
+	return slices.SortedFunc(maps.Keys(sums), func(a, b K) int { return cmp.Compare(sums[b], sums[a]) }), sums
+}
 
-	keys := slices.SortedFunc(maps.Keys(sums), func(a, b K) int { return cmp.Compare(sums[b], sums[a]) })
+func (t *tally[K]) heaviest() []K {
+	keys, sums := t.ranked()
 	keys = keys[:min(len(keys), namedHeavy)]
 	if len(keys) == 0 {
 		return nil
@@ -144,6 +164,7 @@ func (h *HeavyWriters) Add(now time.Duration, client HeavyClient, topic string, 
 	h.expire(now)
 	h.clients.add(client, bytes)
 	h.topics.add(topic, bytes)
+	h.flows.add(flow{client, topic}, bytes)
 }
 
 // Name sets the clients and topics of a slowdown.
@@ -153,6 +174,19 @@ func (h *HeavyWriters) Name(now time.Duration, s *Slowdown) {
 	h.expire(now)
 	s.Clients = h.clients.heaviest()
 	s.Topics = h.topics.heaviest()
+
+	s.mainTopics = make(map[HeavyClient]string)
+	flows, _ := h.flows.ranked()
+	for _, f := range flows {
+		if s.mainTopics[f.client] != "" || !slices.Contains(s.Clients, f.client) {
+			continue
+		}
+
+		s.mainTopics[f.client] = f.topic
+		if !slices.Contains(s.Topics, f.topic) {
+			s.Topics = append(s.Topics, f.topic)
+		}
+	}
 }
 
 func (h *HeavyWriters) expire(now time.Duration) {
@@ -160,6 +194,7 @@ func (h *HeavyWriters) expire(now time.Duration) {
 	for range min((now-h.since).Abs()/period, 2) {
 		h.clients.rotate()
 		h.topics.rotate()
+		h.flows.rotate()
 		h.since = now
 	}
 }

@@ -25,6 +25,26 @@ func TestSlowdownNamesItsCause(t *testing.T) {
 	}
 }
 
+func TestWritersOfHiddenTopicsAreRemoved(t *testing.T) {
+	var h HeavyWriters
+	h.Add(0, HeavyClient{ClientID: "shop"}, "orders", 900)
+	h.Add(0, HeavyClient{ClientID: "payroll"}, "orders", 10)
+	for i := range 10 {
+		h.Add(0, HeavyClient{ClientID: "payroll"}, fmt.Sprint("salaries-", i), 50)
+	}
+
+	var s Slowdown
+	h.Name(0, &s)
+	if len(s.Clients) != 2 || len(s.Topics) != 2 {
+		t.Errorf("each client's main topic must be listed, so that health can hide the client: %+v", s)
+	}
+
+	s.Restrict(func(topic string) bool { return topic == "orders" })
+	if !slices.Equal(s.Clients, []HeavyClient{{ClientID: "shop"}}) || !slices.Equal(s.Topics, []string{"orders"}) {
+		t.Errorf("a user who may describe only orders sees %+v", s)
+	}
+}
+
 func TestHeavyWriters(t *testing.T) {
 	var h HeavyWriters
 	h.Add(0, HeavyClient{ClientID: "bulk"}, "backfill", 100<<20)

@@ -93,6 +93,15 @@ func (v *View) hiddenReplicas() (n int) {
 	return n
 }
 
+// PlanOmission says what a plan and its loads leave out for this user, or returns "".
+func (v *View) PlanOmission() string {
+	n := v.hiddenReplicas()
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the plan omits %s of topics that you may not describe, with their bytes and traffic", count(n, "replica"))
+}
+
 func (v *View) notes() (notes []string) {
 	if n := v.hiddenReplicas(); n > 0 {
 		notes = append(notes, fmt.Sprintf("topics are not checked or counted without the Describe permission on them; such topics have %s",

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 // permissions checks the operations of one client, and keeps the first denial.
@@ -75,6 +76,19 @@ func authorizeCluster(authorizer *authz.Authorizer, actor audit.Actor) error {
 	p := permissions{authorizer: authorizer, actor: actor}
 	p.need(acl.Alter, acl.Cluster())
 	p.need(acl.AlterConfigs, acl.Cluster())
+	return p.denial
+}
+
+// authorizeTopicRequest keeps the backups and restores of a topic from a client that may not describe it. A plan needs
+// Write in any case.
+func authorizeTopicRequest(authorizer *authz.Authorizer, actor audit.Actor, req *restore.Request) error {
+	p := permissions{authorizer: authorizer, actor: actor, denial: authorizeCluster(authorizer, actor)}
+	for _, name := range []string{req.Topic, cmp.Or(req.As, req.Topic)} {
+		if req.Action == restore.PlanTopic || req.Action == restore.StartTopic {
+			p.need(acl.Write, acl.Topic(name))
+		}
+		p.need(acl.Describe, acl.Topic(name))
+	}
 	return p.denial
 }
 

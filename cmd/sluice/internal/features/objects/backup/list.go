@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -38,7 +39,7 @@ func (s *Service) browse(ctx context.Context, img *meta.Image, actor audit.Actor
 		return report, err
 	}
 	if req.Action == restore.List {
-		report.Backups, err = s.describe(ctx, backups)
+		report.Backups, err = s.describe(ctx, backups, actor)
 		return report, err
 	}
 
@@ -94,7 +95,7 @@ func (s *Service) lastUntil(ctx context.Context, backups catalog, timeMs int64) 
 }
 
 // describe returns the state of each backup, oldest first.
-func (s *Service) describe(ctx context.Context, backups catalog) ([]restore.Listed, error) {
+func (s *Service) describe(ctx context.Context, backups catalog, actor audit.Actor) ([]restore.Listed, error) {
 	remains, err := s.readRemains(ctx, topicsPrefix)
 	if err != nil {
 		return nil, err
@@ -103,6 +104,7 @@ func (s *Service) describe(ctx context.Context, backups catalog) ([]restore.List
 	l := lister{
 		remains: remains, delay: settings.DeleteDelay, keep: keepFor(settings.DeleteDelay, settings.UploadInterval),
 		later: make(map[string]successor), names: make(map[kafkaproto.TopicID]string),
+		mayDescribe: func(topic string) bool { return s.o.Authorizer.Permits(actor, acl.Describe, acl.Topic(topic)) },
 	}
 
 	listed := make([]restore.Listed, len(backups))
@@ -200,6 +202,7 @@ type lister struct {
 	delay, keep time.Duration
 	later       map[string]successor // by series
 	names       map[kafkaproto.TopicID]string
+	mayDescribe func(topic string) bool
 }
 
 // successor is the next backup of a series.
@@ -246,7 +249,11 @@ func (l *lister) describe(e entry, f *file) restore.Listed {
 	}
 	listed.State = restore.Incomplete
 	for id := range lacking {
-		listed.Lacking = append(listed.Lacking, l.nameOf(id, f))
+		if name := l.nameOf(id, f); l.mayDescribe(name) {
+			listed.Lacking = append(listed.Lacking, name)
+		} else {
+			listed.LackingHidden++
+		}
 	}
 	slices.Sort(listed.Lacking)
 	listed.Lacking = listed.Lacking[:min(len(listed.Lacking), maxLacking)]

@@ -54,6 +54,9 @@ func (s *Service) handle(ctx context.Context, actor audit.Actor, req *restore.Re
 	r := img.Restore()
 	switch {
 	case req.Action.ForTopic():
+		if err := authorizeTopicRequest(s.o.Authorizer, actor, req); err != nil {
+			return restore.Report{}, err
+		}
 		return s.handleTopic(ctx, img, actor, req)
 	case req.Action == restore.Cancel:
 		return s.cancelRestore(ctx, img, actor)
