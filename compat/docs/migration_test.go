@@ -24,10 +24,10 @@ func mirrorBlocks(t *testing.T, least int, pages ...string) (blocks []block) {
 	return blocks
 }
 
+var smallGroups = []string{"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"}
+
 func startWithRegistry(t *testing.T, address string) *cluster.Broker {
-	return cluster.Start(t, cluster.Options{Overrides: []string{
-		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "sluice.schema.registry.listeners=" + address,
-	}})
+	return cluster.Start(t, cluster.Options{Overrides: append([]string{"sluice.schema.registry.listeners=" + address}, smallGroups...)})
 }
 
 // TestMigrationGuide runs the commands of docs/backup-and-migration/migrate.md. The source's _schemas has a record as Confluent's registry writes it.
@@ -53,11 +53,19 @@ sluice -b "$NEW" schema register next-value next.avsc`}
 // TestStandbyGuide runs the commands of docs/backup-and-migration/standby.md and docs/reference/mirrors.md.
 func TestStandbyGuide(t *testing.T) {
 	t.Parallel()
+	// late is the record that the standby never gets.
+	const late = `{"timestamp_ms":1000,"timestamp_type":"create","key":"/w==","key_encoding":"base64","value":"late","headers":[{"key":"h","value":null}]}`
 	registry := cluster.FreeAddress(t)
-	primary, standby, dir := startWithRegistry(t, cluster.FreeAddress(t)), startWithRegistry(t, registry), t.TempDir()
+	primaries := cluster.NewSeveral(t, 3, cluster.Options{Overrides: smallGroups})
+	for _, b := range primaries {
+		b.Override("sluice.schema.registry.listeners=" + cluster.FreeAddress(t))
+	}
+	cluster.StartAll(t, primaries)
+	primary, standby, dir := primaries[0], startWithRegistry(t, registry), t.TempDir()
 	prelude := "sluice() { '" + cluster.Binary(t) + "' \"$@\"; }\nPRIMARY=" + primary.Address() + " STANDBY=" + standby.Address() +
 		" STANDBY_REGISTRY=http://" + registry + "\n"
-	setup := block{script: `sluice topic create orders -p 1
+	setup := block{script: `sluice cluster wait --nodes 3 --timeout 1m
+sluice topic create orders -p 1 -r 3 -c retention.ms=-1
 printf 'first\nsecond\nthird\nfourth\n' | sluice produce orders
 sluice consume orders -g billing -n 4
 echo '"long"' > value.avsc
@@ -67,13 +75,17 @@ until sluice topic list -i | grep _sluice_schemas; do sleep 0.1; done`}
 		switch b.note {
 		case "run after: the primary stops":
 			block{script: prelude + `until sluice -b "$STANDBY" schema list | grep before-value; do sleep 0.1; done`}.run(t, dir, "")
-			primary.Kill()
+			for _, b := range primaries {
+				b.Kill()
+			}
 		case "run after: the primary starts":
 			block{script: prelude + `echo '"int"' > value.avsc; sluice -b "$STANDBY" schema register after-value value.avsc`}.run(t, dir, "")
-			primary.Restart()
+			cluster.StartAll(t, primaries)
+			block{script: prelude + "sluice cluster wait --healthy --timeout 1m; echo '" + late + "' | sluice produce orders -J"}.run(t, dir, primary.Address())
 		}
 		b.script = prelude + b.script
 		b.run(t, dir, primary.Address())
 	}
 	block{script: prelude + "sluice schema list", expect: []string{"after-value", "before-value"}}.run(t, dir, primary.Address())
+	block{script: prelude + "sluice consume orders -o 5 -e -J --raw", expect: []string{late[1:]}}.run(t, dir, primary.Address())
 }

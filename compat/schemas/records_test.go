@@ -65,6 +65,8 @@ func TestProduceAndConsumeJSON(t *testing.T) {
 		s.Sluice("produce copy"+exact, strings.TrimSpace(stored))
 		prints(s, "consume copy -e"+exact, stored)
 
+		writeSavedRecordsBack(s)
+
 		guid := "01" + strings.ReplaceAll(avro.GUID, "-", "")
 		unknown := []string{"000000006378", "01" + strings.Repeat("78", 20), "0000000063" + hex.EncodeToString([]byte("{}"))}
 		s.Sluice(`produce binary -f %v{hex}\n`, append([]string{guid + "0200"}, unknown...)...)
@@ -74,6 +76,35 @@ func TestProduceAndConsumeJSON(t *testing.T) {
 			t.Errorf("a warning about bytes that only look like a schema id: %s", r.Stderr)
 		}
 	})
+}
+
+// writeSavedRecordsBack takes the topics of TestProduceAndConsumeJSON. Decoded records must not pass for stored ones.
+func writeSavedRecordsBack(s *site.Site) {
+	says := func(status int, want, line, input string) {
+		s.T.Helper()
+		if r := s.Try(line, input); r.Status != status || !strings.Contains(r.Stderr, want) {
+			s.T.Errorf("%s: got %+v, want status %d and %q", line, r, status, want)
+		}
+	}
+	const exact = ` -f %k{hex}:%v{hex}\n`
+	stored := s.Sluice("consume proto -e" + exact)
+	raw := s.Sluice("consume proto -e -J --raw")
+	decoded := s.Sluice("consume proto -e -J")
+
+	s.Sluice("topic create -p 1 saved")
+	s.Sluice("produce saved -J", raw)
+	prints(s, "consume saved -e"+exact, stored)
+
+	says(1, "line 1: the value was decoded", "produce -J", decoded)
+	says(1, "line 1: the key was decoded", "produce -J --value-schema latest", s.Sluice("consume avro -e -J"))
+	says(0, "subject proto-value has a schema", "produce saved -J", strings.Replace(decoded, `,"value_decoded":true`, "", 1))
+	s.Sluice("produce -J --value-schema latest --value-message Order", decoded)
+	prints(s, "consume proto -e"+exact, stored+stored)
+
+	s.Sluice("topic create -p 1 checked -c confluent.value.schema.validation=true")
+	s.Sluice("schema register checked-value " + schemaFile(s, "order.proto", orderProto))
+	says(1, "line 2: produce to checked", "produce checked -J", raw+`{"value":"plain"}`+"\n"+raw)
+	prints(s, "consume checked -e"+exact, stored)
 }
 
 func TestConsumeWithoutRegistry(t *testing.T) {

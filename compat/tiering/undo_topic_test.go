@@ -99,7 +99,7 @@ func (r *rig) underLoad(topic string) (stop func() int) {
 // undoOneTopic runs the manual's commands on three secured brokers, while a producer writes to another topic: for a
 // deleted topic, and then for a trim of the restored one.
 func undoOneTopic(t *testing.T, server *seaweed.Server) {
-	blocks := backupPageBlocks(t, "I deleted a topic or records by mistake", 4)
+	blocks := backupPageBlocks(t, "I deleted a topic or records by mistake", 5)
 	r, login := startSecured(t, append(server.Settings("production"), keepObjects, tieredByDefault, "sluice.remote.upload.interval.ms=1000")...)
 	run := func(script string, variables ...string) string {
 		variables = append(variables, "SLUICE_BOOTSTRAP_SERVER="+r.Servers(), "LOGIN="+strings.Join(login, " "))
@@ -146,6 +146,16 @@ func undoOneTopic(t *testing.T, server *seaweed.Server) {
 	}
 	run(blocks[2], "BEFORE="+before)
 	requireRestored("orders-restored")
+
+	for p := range 3 {
+		r.Sluice(fmt.Sprint("produce orders -k key -H trace=1 -p ", p), site.Numbers(5000, 5100)...)
+		run("cd $DIR\n"+strings.Replace(blocks[4], "-p 0", fmt.Sprint("-p ", p), 1), "END=5000", "DIR="+t.TempDir())
+	}
+	newer := r.records("orders")
+	joined := slices.Sorted(slices.Values(r.records("orders-restored")))
+	if len(newer) != 300 || !slices.Equal(joined, slices.Sorted(slices.Values(slices.Concat(want, newer)))) {
+		t.Errorf("the joined topic has %d records, which differ from the %d restored and %d newer ones", len(joined), len(want), len(newer))
+	}
 
 	r.Holds("other", 0, stop())
 	r.Sluice("remote verify")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
 // consumeFlags are the flags of consume.
@@ -176,16 +177,46 @@ func (e *env) planReader(ctx context.Context, c *client, o *consumeFlags, topics
 		return groupReader(ctx, c, o, topics)
 	}
 
+	written, err := o.writtenEnds(ctx, c, topics)
+	if err != nil {
+		return reader{}, err
+	}
 	spans, err := o.resolve(ctx, c, topics)
 	if err != nil {
 		return reader{}, err
 	}
 	e.warnSkipped(o, spans)
+	e.warnOfOpenTransactions(written, spans)
 	return directReader(o, spans), nil
 }
 
 func (o *consumeFlags) resolve(ctx context.Context, c *client, topics []string) (offsets.Spans, error) {
 	return offsets.Resolve(ctx, c.service(), offsets.Query{Topics: topics, Partitions: o.partitions, Range: o.offsets, Committed: o.committed})
+}
+
+// writtenEnds returns the high watermarks if the command saves the committed records up to the end, as for produce -J.
+func (o *consumeFlags) writtenEnds(ctx context.Context, c *client, topics []string) (offsets.Spans, error) {
+	saves := o.committed && o.decode.raw && o.form == formLines
+	if !saves || !o.offsets.Bounded || o.offsets.To != (offsets.Position{Whence: offsets.FromEnd}) {
+		return nil, nil
+	}
+	return offsets.Resolve(ctx, c.service(), offsets.Query{Topics: topics, Partitions: o.partitions})
+}
+
+// warnOfOpenTransactions takes high watermarks from before the stable offsets, so that later writes cause no warning.
+func (e *env) warnOfOpenTransactions(written, stable offsets.Spans) {
+	var held []string
+	for k, s := range stable {
+		if s.End < written[k].End {
+			held = append(held, fmt.Sprintf("%s/%d", k.Topic, k.Number))
+		}
+	}
+
+	if len(held) > 0 {
+		slices.Sort(held)
+		e.warn("the output omits the records that follow an open transaction in %s; repeat the command after it has ended "+
+			"(see sluice txn list)", wording.SomeOf(held))
+	}
 }
 
 // warnSkipped tells when an exact offset is no longer, or not yet, in the log.

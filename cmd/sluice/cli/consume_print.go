@@ -2,10 +2,10 @@ package cli
 
 import (
 	"bytes"
-	"encoding/base64"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/recordjson"
 )
 
 // printer writes records in the form asked for. It gathers those of one poll and writes them at once.
@@ -40,11 +40,15 @@ func newPrinter(e *env, o *consumeFlags) (*printer, error) {
 }
 
 func (p *printer) add(fp *kgo.FetchPartition, r *kgo.Record) error {
+	key, value := r.Key, r.Value
 	if err := p.decoder.decode(r); err != nil {
 		return err
 	}
 	if p.format == nil {
-		return writeJSON(&p.buf, recordRowOf(r), p.indent)
+		row := recordjson.RowOf(r)
+		row.KeyDecoded = !bytes.Equal(key, r.Key)
+		row.ValueDecoded = !bytes.Equal(value, r.Value)
+		return writeJSON(&p.buf, row, p.indent)
 	}
 	p.line = p.format.append(p.line[:0], fp, r)
 	_, err := p.buf.Write(p.line)
@@ -58,55 +62,4 @@ func (p *printer) flush() error {
 	_, err := p.e.stdout.Write(p.buf.Bytes())
 	p.buf.Reset()
 	return err
-}
-
-// recordRow is a record as JSON. Bytes that are not UTF-8 are given as base64, and said to be.
-type recordRow struct {
-	Topic         string      `json:"topic"`
-	Partition     int32       `json:"partition"`
-	Offset        int64       `json:"offset"`
-	TimestampMs   int64       `json:"timestamp_ms"`
-	TimestampType string      `json:"timestamp_type"`
-	Key           *string     `json:"key"`
-	KeyEncoding   string      `json:"key_encoding,omitempty"`
-	Value         *string     `json:"value"`
-	ValueEncoding string      `json:"value_encoding,omitempty"`
-	Headers       []headerRow `json:"headers"`
-	DeliveryCount int32       `json:"delivery_count,omitempty"` // only in a share group
-}
-
-type headerRow struct {
-	Key      string  `json:"key"`
-	Value    *string `json:"value"`
-	Encoding string  `json:"value_encoding,omitempty"`
-}
-
-func recordRowOf(r *kgo.Record) recordRow {
-	row := recordRow{
-		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
-		TimestampMs: r.Timestamp.UnixMilli(), TimestampType: "create", Headers: []headerRow{},
-		DeliveryCount: r.DeliveryCount(),
-	}
-	if r.Attrs.TimestampType() == 1 {
-		row.TimestampType = "append"
-	}
-	row.Key, row.KeyEncoding = jsonText(r.Key)
-	row.Value, row.ValueEncoding = jsonText(r.Value)
-	for _, h := range r.Headers {
-		hr := headerRow{Key: h.Key}
-		hr.Value, hr.Encoding = jsonText(h.Value)
-		row.Headers = append(row.Headers, hr)
-	}
-	return row
-}
-
-func jsonText(b []byte) (text *string, encoding string) {
-	if b == nil {
-		return nil, ""
-	}
-	s := string(b)
-	if !utf8.Valid(b) {
-		s, encoding = base64.StdEncoding.EncodeToString(b), "base64"
-	}
-	return &s, encoding
 }

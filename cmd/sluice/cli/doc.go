@@ -11,5 +11,5 @@
 // are escaped only on a terminal.
 //
 // Goroutines: the broker's signal watcher, which ends with the verb; those that ask several brokers at once,
-// which the function that starts them waits for.
+// which the function that starts them waits for; the reader of the input of produce.
 package cli

@@ -35,6 +35,11 @@ type produceFlags struct {
 	linger           time.Duration
 	maxBytes         int32
 	encode           encodeFlags
+
+	// These are for -J.
+	jsonLines                 bool
+	lines                     string
+	partitionSet, maxBytesSet bool
 }
 
 func (e *env) produceCommand() *cobra.Command {
@@ -45,21 +50,30 @@ func (e *env) produceCommand() *cobra.Command {
 		Long: `Each line is a record value. -K splits it into key and value, and -f parses a custom format:
 %t topic  %k key  %v or %s value  %p partition  %d or %T timestamp in ms  %H{2}%h{%k=%v,} two headers
 %K %V lengths  %k{hex} %v{base64} %v{json} encodings
-A missing topic is created if auto.create.topics.enable is true on the broker.`,
+A missing topic is created if auto.create.topics.enable is true on the broker.
+
+-J reads what "sluice consume -J --raw" writes, and keeps each record's partition, key, headers, time and nulls.
+TOPIC replaces the topic of the lines, and must exist. After a failure, the command prints the --lines that continue it.`,
 		Example: `  echo hello | sluice produce orders
   printf 'u1:{"total":10}\nu2:{"total":7}\n' | sluice produce orders -K:
   printf 'u1\t10\n' | sluice produce orders -f '%k\t%v\n' -H source=shell -z zstd
   echo 'u1:' | sluice produce orders -K: -Z         # a tombstone
   sluice produce orders --value-schema latest < orders.jsonl
-  sluice produce orders -o jsonl < lines            # print each record's partition and offset`,
+  sluice produce orders -o jsonl < lines            # print each record's partition and offset
+  sluice consume orders -e -J --raw --read-committed | sluice produce copy -J`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.keySet = cmd.Flags().Changed("key")
 			o.delimSet = cmd.Flags().Changed("delimiter")
-			if err := o.encode.check(cmd.Flags().Changed); err != nil {
+			o.partitionSet = cmd.Flags().Changed("partition")
+			o.maxBytesSet = cmd.Flags().Changed("max-message-bytes")
+			if err := cmp.Or(o.encode.check(cmd.Flags().Changed), o.checkJSON(cmd.Flags().Changed)); err != nil {
 				return err
+			}
+			if o.jsonLines {
+				return e.produceJSON(&o, args)
 			}
 			return e.produce(o, args)
 		},
@@ -68,6 +82,8 @@ A missing topic is created if auto.create.topics.enable is true on the broker.`,
 	o.encode.register(cmd)
 	f := cmd.Flags()
 	f.StringVarP(&o.format, "format", "f", "", "input format string, such as '%k:%v\\n'")
+	f.BoolVarP(&o.jsonLines, "json-lines", "J", false, "read whole records, as sluice consume -J --raw writes them")
+	f.StringVar(&o.lines, "lines", "1-", "with -J: send only these `lines` of the input, such as 3,7-9,12-")
 	f.StringVarP(&o.keyDelim, "key-delimiter", "K", "", "delimiter between key and value")
 	f.StringVarP(&o.delim, "delimiter", "D", `\n`, "delimiter between records")
 	f.StringVarP(&o.key, "key", "k", "", "key for every record")
@@ -99,10 +115,12 @@ func (o *produceFlags) options(e *env, topic string) ([]kgo.Opt, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codecs[codec]), kgo.ProducerLinger(o.linger),
-		kgo.AllowAutoTopicCreation(),
 		kgo.ProduceRequestTimeout(units.Duration(units.Millis32(e.timeout), time.Millisecond)), kgo.ProducerBatchMaxBytes(o.maxBytes),
 		kgo.UnknownTopicRetries(3),
 		kgo.AlwaysRetryEOF(), // A proxy closes new connections while its broker is down, and --timeout must cover that.
+	}
+	if !o.jsonLines {
+		opts = append(opts, kgo.AllowAutoTopicCreation())
 	}
 	if layout := readLayout(o.format); strings.Contains(layout, "%d") {
 		// The client counts a record's patience from its timestamp, which is the user's here.
@@ -287,12 +305,7 @@ func (p *producing) acked(r *kgo.Record, err error) {
 	defer p.mu.Unlock()
 	if err != nil {
 		if p.mu.err == nil {
-			p.mu.err = produceError(r, err)
-			if reason := p.rejections.Reason(r, err); errors.Is(err, kerr.PolicyViolation) {
-				p.mu.err = policyError(r.Topic, cmp.Or(reason, records.PolicyCauses))
-			} else if reason != "" {
-				p.mu.err = kafkaf("produce to "+r.Topic, err, reason)
-			}
+			p.mu.err = rejectionError(r, err, p.rejections.Reason(r, err))
 			close(p.failed)
 		}
 		return
@@ -346,6 +359,17 @@ func sentListing() listing[sentRow] {
 			{head: "TIMESTAMP", cell: func(r sentRow) string { return timeText(r.Time) }},
 		},
 	}
+}
+
+// rejectionError is produceError with the broker's message, which may be empty.
+func rejectionError(r *kgo.Record, err error, reason string) error {
+	switch {
+	case errors.Is(err, kerr.PolicyViolation):
+		return policyError(r.Topic, cmp.Or(reason, records.PolicyCauses))
+	case reason != "":
+		return kafkaf("produce to "+r.Topic, err, reason)
+	}
+	return produceError(r, err)
 }
 
 func policyError(topic, reason string) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/recordjson"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/redrive"
 )
@@ -68,8 +69,8 @@ func (e *env) listLetters(ctx context.Context, c *client, o redrive.Options, for
 		_ = decoder.decode(record) // An automatic decoder never fails.
 
 		var row letterRow
-		row.Key, row.KeyEncoding = jsonText(record.Key)
-		row.Value, row.ValueEncoding = jsonText(record.Value)
+		row.Key, row.KeyEncoding = recordjson.Text(record.Key)
+		row.Value, row.ValueEncoding = recordjson.Text(record.Value)
 		l.Key, l.Value, l.Headers = nil, nil, nil
 		row.Letter = l
 		rows = append(rows, row)

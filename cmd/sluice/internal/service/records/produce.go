@@ -77,7 +77,7 @@ func ProduceAll(ctx context.Context, c *service.Client, all []*kgo.Record, d Del
 		reason = cmp.Or(rejections.Reason(all[first], errs[first]), InvalidRecordCauses)
 	}
 	err = service.Explain("produce to "+topic, errs[first], reason)
-	if len(all) == 1 && rejected(errs[0]) {
+	if len(all) == 1 && Rejected(errs[0]) {
 		return err
 	}
 	return fmt.Errorf("%w; %s", err, outcomes(errs))
@@ -110,8 +110,8 @@ func send(ctx context.Context, producer *kgo.Client, all []*kgo.Record) []error 
 	return errs
 }
 
-// rejected reports whether an error means that the record was not written.
-func rejected(err error) bool {
+// Rejected reports whether an error means that the record was not written.
+func Rejected(err error) bool {
 	code, ok := errors.AsType[*kerr.Error](err)
 	return ok && !code.Retriable && code != kerr.UnknownServerError
 }
@@ -123,7 +123,7 @@ func outcomes(errs []error) string {
 		switch {
 		case err == nil:
 			written = append(written, i)
-		case rejected(err):
+		case Rejected(err):
 			notWritten = append(notWritten, i)
 		default:
 			unknown = append(unknown, i)

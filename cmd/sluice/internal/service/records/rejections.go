@@ -19,6 +19,8 @@ import (
 type Rejections struct {
 	mu    sync.Mutex
 	first map[rejectedPartition]string
+	// restamped is true once a response has had a log append time, which franz-go drops too.
+	restamped bool
 }
 
 // rejectedPartition has the topic's name or its id, depending on the version of the response.
@@ -64,6 +66,20 @@ func (r *Rejections) Reason(record *kgo.Record, err error) (reason string) {
 	return reason
 }
 
+// Forget drops the messages, so that Reason returns those of later requests.
+func (r *Rejections) Forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.first)
+}
+
+// Restamped reports whether a broker has replaced the timestamps of a stored batch.
+func (r *Rejections) Restamped() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.restamped
+}
+
 // read takes a response without its length.
 func (r *Rejections) read(frame []byte, version int16) {
 	resp, header := kmsg.ProduceResponse{Version: version}, kbin.Reader{Src: frame}
@@ -80,6 +96,7 @@ func (r *Rejections) read(frame []byte, version int16) {
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
+			r.restamped = r.restamped || (p.ErrorCode == 0 && p.LogAppendTime > 0)
 			key := rejectedPartition{t.Topic, t.TopicID, p.Partition, p.ErrorCode}
 			kept := p.ErrorCode == kerr.InvalidRecord.Code && len(p.ErrorRecords) > 0 || p.ErrorCode == kerr.PolicyViolation.Code
 			if kept && p.ErrorMessage != nil && r.first[key] == "" {

@@ -1,0 +1,298 @@
+package recordjson
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Line is a parsed Row.
+type Line struct {
+	// Record has no topic, the partition -1 or the zero time if the line lacks that field.
+	Record *kgo.Record
+	Decoded
+}
+
+var errIncomplete = errors.New("the JSON object is incomplete; the input may be truncated, and must have one record on each line")
+
+// Parse reads one line. Only the field "value" is required, because a missing one would be stored as a tombstone.
+func Parse(line []byte) (Line, error) {
+	if bytes.HasPrefix(line, []byte{0xff, 0xfe}) || bytes.HasPrefix(line, []byte{0xfe, 0xff}) {
+		return Line{}, errors.New("the input is UTF-16; save it as UTF-8")
+	}
+
+	p := parser{json.NewDecoder(bytes.NewReader(line))}
+	p.UseNumber()
+	parsed, err := p.record()
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return Line{}, errIncomplete
+	case err != nil:
+		return Line{}, err
+	case len(bytes.Trim(line[p.InputOffset():], " \t\r\n")) > 0:
+		return Line{}, errors.New("text follows the JSON object; put one record on each line")
+	case !utf8.Valid(line) || hasLoneSurrogate(line): // Package json replaces both silently.
+		return Line{}, errors.New("the text is not valid UTF-8; other bytes need base64")
+	}
+	return parsed, nil
+}
+
+// parser reads tokens, because json.Unmarshal accepts repeated fields, names in any case, and null for a number.
+type parser struct{ *json.Decoder }
+
+// part is a key or a value with its encoding.
+type part struct {
+	text     *string
+	encoding string
+	given    bool
+}
+
+func (p parser) record() (line Line, err error) {
+	var key, value part
+	r := &kgo.Record{Partition: -1}
+	line.Record = r
+
+	err = p.object(func(name string) (err error) {
+		switch name {
+		case "topic":
+			r.Topic, err = scalar[string](p, "a string")
+		case "partition":
+			r.Partition, err = p.partition()
+		case "timestamp_ms":
+			r.Timestamp, err = p.timestamp()
+		case "key":
+			err = p.text(&key)
+		case "key_encoding":
+			key.encoding, err = scalar[string](p, "a string")
+		case "key_decoded":
+			line.KeyDecoded, err = scalar[bool](p, "true or false")
+		case "value":
+			err = p.text(&value)
+		case "value_encoding":
+			value.encoding, err = scalar[string](p, "a string")
+		case "value_decoded":
+			line.ValueDecoded, err = scalar[bool](p, "true or false")
+		case "headers":
+			r.Headers, err = p.headers()
+		case "offset", "timestamp_type", "delivery_count": // The broker sets these.
+			err = p.Decode(new(json.RawMessage))
+		default:
+			err = errUnknownField
+		}
+		return err
+	})
+	if err != nil {
+		return line, err
+	}
+
+	key.given = true
+	if r.Key, err = key.bytes("key"); err != nil {
+		return line, err
+	}
+	r.Value, err = value.bytes("value")
+	return line, err
+}
+
+var errUnknownField = errors.New("sluice consume -J writes no such field")
+
+func (p parser) headers() (all []kgo.RecordHeader, err error) {
+	if err := p.open('[', "a JSON array"); err != nil {
+		return nil, err
+	}
+
+	for p.More() {
+		h, err := p.header()
+		if err != nil {
+			return nil, fmt.Errorf("header %d: %w", len(all)+1, err)
+		}
+		all = append(all, h)
+	}
+
+	_, err = p.Token()
+	return all, err
+}
+
+func (p parser) header() (h kgo.RecordHeader, err error) {
+	var key, value part
+	exactKey := part{encoding: base64Encoding}
+	err = p.object(func(name string) (err error) {
+		switch name {
+		case "key":
+			err = p.text(&key)
+		case "key_base64":
+			err = p.text(&exactKey)
+		case "value":
+			err = p.text(&value)
+		case "value_encoding":
+			value.encoding, err = scalar[string](p, "a string")
+		default:
+			err = errUnknownField
+		}
+		return err
+	})
+	if err != nil {
+		return h, err
+	}
+
+	if exactKey.given {
+		key = exactKey
+	}
+	if key.text == nil {
+		return h, errors.New(`it needs a string in the field "key"`)
+	}
+	name, err := key.bytes("key")
+	if err != nil {
+		return h, err
+	}
+
+	h.Key = string(name)
+	h.Value, err = value.bytes("value")
+	return h, err
+}
+
+// object calls field to read the value of each name.
+func (p parser) object(field func(name string) error) error {
+	if err := p.open('{', "a JSON object"); err != nil {
+		return err
+	}
+
+	var seen []string
+	for p.More() {
+		name, err := scalar[string](p, "a field's name")
+		if err != nil {
+			return err
+		}
+		if slices.Contains(seen, name) {
+			return fmt.Errorf("field %q appears twice", name)
+		}
+		seen = append(seen, name)
+
+		if err := field(name); err != nil {
+			return fmt.Errorf("field %.60q: %w", name, err)
+		}
+	}
+
+	_, err := p.Token()
+	return err
+}
+
+func (p parser) open(delimiter json.Delim, want string) error {
+	token, err := p.Token()
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return err
+	}
+	if token != delimiter {
+		return errors.New("expected " + want)
+	}
+	return nil
+}
+
+func scalar[T string | bool | json.Number](p parser, want string) (T, error) {
+	token, err := p.Token()
+	value, ok := token.(T)
+	if err == nil && !ok {
+		err = errors.New("expected " + want)
+	}
+	return value, err
+}
+
+func (p parser) integer(bits int) (int64, error) {
+	number, err := scalar[json.Number](p, "an integer")
+	if err != nil {
+		return 0, err
+	}
+
+	n, err := strconv.ParseInt(number.String(), 10, bits)
+	if err != nil {
+		return 0, fmt.Errorf("%.30s is not an integer of %d bits", number, bits)
+	}
+	return n, nil
+}
+
+func (p parser) partition() (int32, error) {
+	n, err := p.integer(32)
+	if n < 0 {
+		return 0, fmt.Errorf("%d is negative", n)
+	}
+	return int32(n), err
+}
+
+func (p parser) timestamp() (time.Time, error) {
+	ms, err := p.integer(64)
+	at := time.UnixMilli(ms)
+	if at.IsZero() { // franz-go would send the current time. It drops the nanosecond.
+		at = at.Add(time.Nanosecond)
+	}
+	return at, err
+}
+
+func (p parser) text(into *part) error {
+	token, err := p.Token()
+	into.given = true
+	if text, ok := token.(string); ok {
+		into.text = &text
+	} else if err == nil && token != nil {
+		err = errors.New("expected a string or null")
+	}
+	return err
+}
+
+// bytes returns nil only for null.
+func (t part) bytes(name string) ([]byte, error) {
+	switch {
+	case !t.given:
+		return nil, fmt.Errorf("field %q is missing; it may be null", name)
+	case t.encoding != "" && t.encoding != base64Encoding:
+		return nil, fmt.Errorf("the %s has the unknown encoding %.30q; only base64 is supported", name, t.encoding)
+	case t.text == nil:
+		return nil, nil
+	case t.encoding == "":
+		return append([]byte{}, *t.text...), nil
+	}
+
+	decoded, err := base64.StdEncoding.DecodeString(*t.text)
+	if err != nil {
+		return nil, fmt.Errorf("the %s has %w", name, err)
+	}
+	return decoded, nil
+}
+
+// hasLoneSurrogate reports whether valid JSON has an escape for half of a UTF-16 pair.
+func hasLoneSurrogate(text []byte) bool {
+	for {
+		at := bytes.IndexByte(text, '\\')
+		if at < 0 {
+			return false
+		}
+		text = text[at:]
+
+		length := 2
+		if first := escapedRune(text); utf16.IsSurrogate(first) {
+			if utf16.DecodeRune(first, escapedRune(text[6:])) == utf8.RuneError {
+				return true
+			}
+			length = 12
+		}
+		text = text[length:]
+	}
+}
+
+// escapedRune returns 0 unless valid JSON continues with a \u escape.
+func escapedRune(text []byte) rune {
+	if !bytes.HasPrefix(text, []byte(`\u`)) {
+		return 0
+	}
+
+	n, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // The decoder has checked the digits.
+	return rune(n)
+}
