@@ -1,6 +1,7 @@
 // Package log is the folder of everything that keeps one partition's records on this disk. It
 // holds no code itself.
 //
+//	iolock     the mutex for locks that are held during disk I/O
 //	vfs        the file system as an interface: machine, memory, faults, power loss
 //	segment    the bytes of one segment: .log and its indexes, in Kafka's formats and names
 //	index      the bytes of the files beside a .log

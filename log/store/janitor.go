@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
+	"github.com/sluicelog/sluice/log/iolock"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -36,7 +37,7 @@ type janitor struct {
 	retries     *jobs.Queue
 
 	backlog *sealBacklog
-	sealing sync.Mutex // held by sealReady, before any lock of a log
+	sealing iolock.Mutex // held by sealReady, before any lock of a log
 
 	mu struct {
 		sync.Mutex

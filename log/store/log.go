@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/internal/segments"
+	"github.com/sluicelog/sluice/log/iolock"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
@@ -88,7 +89,7 @@ type Log struct {
 
 	// mu is the writer's lock.
 	mu struct {
-		sync.Mutex
+		iolock.Mutex
 		shut       error // closed or deleted: nothing is written any more
 		fresh      bool  // made by this process, directory not yet synced
 		started    bool  // StartSolo has been called
@@ -114,7 +115,7 @@ type Log struct {
 	}
 
 	// dirMu is held while segments are renamed or replaced, and while the directory moves away.
-	dirMu sync.Mutex
+	dirMu iolock.Mutex
 
 	staging atomic.Bool  // a snapshot is being staged
 	staged  atomic.Int64 // the bytes of its segments so far

@@ -11,7 +11,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +24,7 @@ import (
 	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/internal/tail"
+	"github.com/sluicelog/sluice/log/iolock"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/selector"
@@ -143,7 +143,7 @@ type Store struct {
 	unhandled   atomic.Bool // the outage awaits ClearOutage
 
 	mu struct {
-		sync.Mutex
+		iolock.Mutex
 		closed bool
 		logs   map[kafkaproto.PartitionID]*Log
 		names  map[kafkaproto.TopicPartition]*Log

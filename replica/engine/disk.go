@@ -3,13 +3,13 @@ package engine
 import (
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/iolock"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -100,7 +100,7 @@ func (p *Partition) deposedWithWaits() bool {
 
 // groupLock is the lock of a Raft group. Workers do not wait for it, or one blocked group would occupy all of them.
 type groupLock struct {
-	sync.Mutex
+	iolock.Mutex
 	r       *replicated
 	skipped atomic.Bool // a worker found the lock held
 }
