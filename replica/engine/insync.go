@@ -81,7 +81,7 @@ func (r *replicated) lookAtLag(after *after) {
 			f.goal = logEnd{index: last, tick: r.ticks}
 		}
 		if known && r.isLate(id, &p) {
-			r.e.rejoining.noteLate(node)
+			r.e.rejoining.noteLate(node, r.ticks-f.goal.tick)
 		}
 		if id == r.self || p.Active {
 			f.heardAt = r.ticks

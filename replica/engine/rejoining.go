@@ -16,8 +16,7 @@ const (
 	rejoinTicks = 10
 	// maxRejoinTicks ends the wait for a broker that stays slow. It is Kafka's leader.imbalance.check.interval.seconds.
 	maxRejoinTicks = 3000
-	// slowRejoinTicks replaces both for a broker whose disk was slow. A late tick sets it back by only rejoinTicks,
-	// because under a full load an equal disk is late now and then.
+	// slowRejoinTicks replaces both for a broker whose disk was slow.
 	slowRejoinTicks = 600
 )
 
@@ -32,19 +31,14 @@ type rejoining struct {
 
 type rejoin struct {
 	node kafkaproto.NodeID
-	age  int  // in ticks
-	calm int  // the ticks since it was last late
-	late bool // since the last tick
+	age  int // in ticks
+	calm int // the ticks since it was last late
 	slow bool
 	held map[*replicated]struct{}
 }
 
 // tick reports whether the broker has rejoined.
 func (x *rejoin) tick() bool {
-	if x.late {
-		x.calm = max(x.calm-rejoinTicks, 0)
-	}
-	x.late = false
 	x.age++
 	x.calm++
 
@@ -100,11 +94,16 @@ func (j *rejoining) holds(n kafkaproto.NodeID, r *replicated) bool {
 	return i >= 0
 }
 
-func (j *rejoining) noteLate(n kafkaproto.NodeID) {
+// noteLate takes the ticks for which an acknowledgement has been awaited. It allows a broker that was slow the time of
+// the slowest sync, because under a full load an equal disk can trail by a commit round permanently. A slower one falls
+// further and further behind.
+func (j *rejoining) noteLate(n kafkaproto.NodeID, waited int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if i := j.indexLocked(n); i >= 0 {
-		j.all[i].late = true
+
+	i := j.indexLocked(n)
+	if i >= 0 && (!j.all[i].slow || waited >= ticksOf(slowestSync)) {
+		j.all[i].calm = 0
 	}
 }
 

@@ -60,8 +60,15 @@ func TestLeadershipReturnsAfterTheBrokerHasCaughtUp(t *testing.T) {
 	}
 }
 
-func TestSlowBrokerRejoinsOnlyIfItIsRarelyLate(t *testing.T) {
-	for lateEvery, rejoins := range map[int]bool{1: false, 5: false, 50: true} {
+func TestSlowBrokerRejoinsUnlessItFallsBehind(t *testing.T) {
+	for name, c := range map[string]struct {
+		waited  func(tick int) int
+		rejoins bool
+	}{
+		"it trails by a long round":     {waited: func(int) int { return 20 }, rejoins: true},
+		"it has half of the rate":       {waited: func(tick int) int { return tick / 2 }},
+		"it hangs for 6 s in each 30 s": {waited: func(tick int) int { return tick%300 - 240 }},
+	} {
 		var j rejoining
 		j.noteSlow(2)
 		j.begin(2) // It was down for a moment.
@@ -71,14 +78,12 @@ func TestSlowBrokerRejoinsOnlyIfItIsRarelyLate(t *testing.T) {
 			if j.hasReturned() {
 				t.Fatal("leaders would pause longer for a slow broker")
 			}
-			if ticks%lateEvery == 0 {
-				j.noteLate(2)
-			}
+			j.noteLate(2, c.waited(ticks))
 			j.tick()
 		}
 
-		if j.holds(2, nil) == rejoins || ticks < slowRejoinTicks {
-			t.Errorf("late at one tick in %d: held is %t after %d ticks", lateEvery, j.holds(2, nil), ticks)
+		if j.holds(2, nil) == c.rejoins || ticks < slowRejoinTicks {
+			t.Errorf("%s: held is %t after %d ticks", name, j.holds(2, nil), ticks)
 		}
 	}
 }
