@@ -4,6 +4,7 @@ package overload
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/overload"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // led returns how many partitions of the topic bulk a broker leads.
@@ -33,6 +35,13 @@ func (r *rig) led(broker int32) (n int) {
 func (r *rig) settledEpochs() overload.Epochs {
 	time.Sleep(2 * time.Second)
 	return r.epochs()
+}
+
+// saysWhyLeadersLeft reports whether health blames the disk of broker 3.
+func (r *rig) saysWhyLeadersLeft() bool {
+	return slices.ContainsFunc(r.Health(), func(f site.Finding) bool {
+		return f.Kind == "disk_slow" && strings.HasPrefix(f.Text, "node 3 has given up leadership because its disk")
+	})
 }
 
 // startSteady writes to all partitions of bulk in turn until stop is called. A full buffer holds it back, as it does a
@@ -96,6 +105,10 @@ func TestLeadershipLeavesASlowVolume(t *testing.T) {
 			t.Errorf("%d partitions have had another election while the volume was slow", n)
 		}
 
+		if !r.saysWhyLeadersLeft() {
+			t.Errorf("health does not say why the leaders left: %+v", r.Health())
+		}
+
 		bubble.LimitDisk(r.Brokers[2], "bulk", diskRate)
 		if longest := stop(); longest > 15*time.Second {
 			t.Errorf("a record has waited for %v", longest)
@@ -134,7 +147,15 @@ func TestLeadershipLeavesAHungVolume(t *testing.T) {
 		if longest := stop(); longest > 15*time.Second {
 			t.Errorf("a record has waited for %v", longest)
 		}
+
+		time.Sleep(time.Until(began.Add(hang + 30*time.Second)))
+		if !r.saysWhyLeadersLeft() {
+			t.Errorf("the volume has recovered, and health does not say why the leaders left: %+v", r.Health())
+		}
+
+		time.Sleep(30 * time.Second)
 		r.Poll("the leaders to return", func() bool { return r.led(3) == 2 })
+		r.Poll("the warning to end", func() bool { return !r.saysWhyLeadersLeft() })
 	})
 }
 

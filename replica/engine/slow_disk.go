@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/group"
 )
@@ -17,6 +19,18 @@ const slowTicks = returnTicks
 
 // DiskSlow reports whether this broker is giving up leadership because its disk holds back its followers.
 func (e *Engine) DiskSlow() bool { return e.disk.slowFor.Load() > 0 }
+
+// LostLeadershipToDisk reports whether this broker is the preferred leader of a partition that it has given up because of
+// its disk, and that has not returned.
+func (e *Engine) LostLeadershipToDisk() bool {
+	return slices.ContainsFunc(e.All(), func(p *Partition) bool {
+		r := p.rep.Load()
+		if r == nil || r.managed || !r.leftSlowDisk.Load() || r.lead.Load().Leading {
+			return false
+		}
+		return slices.Index(*r.voters.Load(), e.self) == 0
+	})
+}
 
 // BrokerSlow reports that DiskSlow is true on another broker. Each of its heartbeats repeats that.
 func (e *Engine) BrokerSlow(n kafkaproto.NodeID) { e.rejoining.noteSlow(n) }
@@ -43,6 +57,7 @@ func (r *replicated) leaveSlowDisk() {
 	e := r.e
 	hung := e.disk.hung.Load()
 	if !hung && !e.DiskSlow() {
+		r.leftSlowDisk.Store(false)
 		return
 	}
 
@@ -68,6 +83,7 @@ func (r *replicated) leaveSlowDisk() {
 
 		to := r.firstReady(r.target, eligible)
 		if to != 0 {
+			r.leftSlowDisk.Store(true)
 			g.TransferLeader(to)
 		}
 		return to != 0

@@ -84,6 +84,15 @@ func (w *writeWatch) problems() (all []host.Problem) {
 			Remedy: "raise or remove the limit: --cpus in Docker, resources.limits.cpu in Kubernetes, or CPUQuota in systemd",
 		})
 	}
+	if w.n.broker.Engine.LostLeadershipToDisk() {
+		all = append(all, host.Problem{
+			Kind:     "disk_slow",
+			Severity: host.Warning,
+			Text:     fmt.Sprintf("node %d has given up leadership because its disk hung, or was much slower than those of its followers", w.n.controller.NodeID()),
+			Remedy: "check the device; with auto.leader.rebalance.enable, leadership returns once the node has kept up for a minute; " +
+				`"sluice partition leader" returns it earlier`,
+		})
+	}
 	if !l.DiskSlow || l.DiskSyncs == 0 {
 		return all
 	}

@@ -90,7 +90,8 @@ var sections = []struct {
 			Cause:  "A write or sync has waited for seconds.",
 			Remedy: "Check the device."},
 		{Name: "disk_slow", Severity: Warning, Readers: Public, Page: "operate/troubleshoot",
-			Cause:  "For half a minute, nine in ten syncs took 30 ms or more, and not because of their size.",
+			Cause: "For half a minute, nine in ten syncs took 30 ms or more, and not because of their size. " +
+				"Or a broker has given up leadership because of its disk, and has not got it back yet.",
 			Remedy: "Use a faster volume, or move other load off it. `sluice cluster latency` shows the effect."},
 		{Name: "cpu_throttled", Severity: Warning, Readers: Public, Page: "operate/troubleshoot",
 			Cause:  "For half a minute, the CPU limit of a node's container or service has stopped it in a third of the scheduler's periods.",
