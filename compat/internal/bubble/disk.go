@@ -184,7 +184,12 @@ func (f *file) WriteAt(b []byte, off int64) (int, error) {
 	if err := f.change(func(f vfs.File) error { _, err := f.WriteAt(b, off); return err }); err != nil {
 		return 0, err
 	}
-	f.disk.device.Load().write(f.Name(), off, int64(len(b)))
+
+	// A budget holds its mutex during the write. The next sync then does the waiting.
+	done := f.disk.device.Load().write(f.Name(), off, int64(len(b)))
+	if !done.IsZero() && f.disk.capacity.Load() == defaultCapacity {
+		time.Sleep(time.Until(done))
+	}
 	return len(b), nil
 }
 

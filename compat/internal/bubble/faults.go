@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/network/memnet"
+	"github.com/sluicelog/sluice/log/iolock"
 )
 
 // TrackWrites enables PowerOff for the brokers that start afterwards. The seed chooses what a power loss takes.
@@ -87,6 +88,19 @@ func Cut(b *cluster.Broker, others ...*cluster.Broker) (heal func()) {
 // SetDisk gives a broker a disk of a capacity, of which other programs use some bytes. It applies at once and after restarts.
 func SetDisk(b *cluster.Broker, capacity, foreign int64) {
 	current.machine(b.DataDir()).setCapacity(capacity, foreign)
+}
+
+// UseVolume puts a broker's data directory on a volume until the broker is restarted, with a page cache and a journal
+// like those of XFS. Only segments and the write-ahead log wait for the volume, because the locks above them are of package
+// iolock. Other files just use it up.
+func UseVolume(b *cluster.Broker, v Volume) {
+	iolock.BlockDurably()
+
+	m := current.machine(b.DataDir())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.disk.device.Store(&device{Volume: v, files: make(map[string]*cachedFile)})
 }
 
 // SetWALDisk is SetDisk for the disk of Broker.WALDir.

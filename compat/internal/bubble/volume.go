@@ -3,13 +3,10 @@ package bubble
 import (
 	"maps"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/sluicelog/sluice/compat/cluster"
 )
 
 const (
@@ -26,17 +23,6 @@ const (
 type Volume struct {
 	BytesPerSecond, IOPS float64
 	Latency              time.Duration
-}
-
-// UseVolume puts a broker's data directory on a volume until the broker is restarted, with a page cache and a journal
-// like those of XFS. Create the topics first: that syncs under a mutex, where a sleep would stop the clock. For the same
-// reason only segments and the write-ahead log wait for the volume. Other files just use it up.
-func UseVolume(b *cluster.Broker, v Volume) {
-	m := current.machine(b.DataDir())
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	m.disk.device.Store(&device{Volume: v, files: make(map[string]*cachedFile)})
 }
 
 // device serves requests in the order of their arrival. A nil device takes no time.
@@ -97,31 +83,13 @@ func (d *device) fileLocked(name string) *cachedFile {
 
 func isWAL(name string) bool { return strings.HasSuffix(name, ".redo") }
 
-// mayWait is false where a mutex may be held, as in a truncation. A checkpoint that commits the entries of a running round
-// keeps that round waiting under a partition's lock.
-func mayWait(name string) bool {
-	if !isWAL(name) && !strings.HasSuffix(name, ".log") {
-		return false
-	}
+// mayWait is false for the files that are synced under a sync.Mutex.
+func mayWait(name string) bool { return isWAL(name) || strings.HasSuffix(name, ".log") }
 
-	var callers [24]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
-	var commits bool
-	for more := true; more; {
-		var frame runtime.Frame
-		frame, more = frames.Next()
-		commits = commits || strings.HasSuffix(frame.Function, ".commitLocked")
-		if commits && strings.HasSuffix(frame.Function, ".checkpointIf") || strings.HasSuffix(frame.Function, ".cutFilesLocked") {
-			return false
-		}
-	}
-	return true
-}
-
-// write dirties the page cache. The write-ahead log uses direct I/O instead.
-func (d *device) write(name string, off, n int64) {
+// write dirties the page cache. The write-ahead log uses direct I/O instead, which ends at the returned time.
+func (d *device) write(name string, off, n int64) (done time.Time) {
 	if d == nil {
-		return
+		return done
 	}
 
 	d.mu.Lock()
@@ -134,12 +102,10 @@ func (d *device) write(name string, off, n int64) {
 	f.size = max(f.size, off+n)
 	d.mu.Unlock()
 
-	if !isWAL(name) {
-		return
+	if isWAL(name) {
+		return d.startWriteback(name)
 	}
-	if done := d.startWriteback(name); mayWait(name) {
-		time.Sleep(time.Until(done))
-	}
+	return done
 }
 
 func (d *device) startWriteback(name string) (done time.Time) {
