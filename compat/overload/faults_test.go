@@ -19,9 +19,8 @@ type fault struct {
 	// begin returns the function that ends the fault.
 	begin      func(*faultRig) (end func())
 	needsSpare bool
-	// needsNoWAL is for a victim that truncates on a limited volume. It would wait for a checkpoint under its group's
-	// mutex, which stops the clock. TestHungWriteEndsQuiescence in package engine covers a group that is blocked.
-	needsNoWAL bool
+	// isSilent means that no connection is closed, so that only the clients' own timeouts end their waits.
+	isSilent bool
 	// inCI applies to the first layout. The other takes three times the CPU time.
 	inCI bool
 }
@@ -35,16 +34,17 @@ var faults = []fault{
 	{name: "reassign", begin: reassign, needsSpare: true},
 	{name: "drain", begin: drain, needsSpare: true},
 	{name: "full-disk", begin: fillDisk},
-	{name: "hung-disk", begin: hangDisk, needsNoWAL: true, inCI: true},
+	{name: "hung-disk", begin: hangDisk, inCI: true},
 	{name: "hung-log", begin: hangLog, inCI: true},
 	{name: "slow-disk", begin: slowDisk},
-	{name: "freeze", begin: freeze},
-	{name: "vanish", begin: vanish},
+	{name: "freeze", begin: freeze, isSilent: true},
+	{name: "vanish", begin: vanish, isSilent: true},
 }
 
 func (r *faultRig) revive() {
 	if !r.victim.Running() {
 		r.Start(3)
+		bubble.UseVolume(r.victim, r.volume)
 	}
 }
 
@@ -58,14 +58,7 @@ func kill(r *faultRig) func() {
 	return r.revive
 }
 
-// liftLimits lets the victim truncate its logs, or write on a full disk. Both hold a mutex, under which a wait for the
-// volume would stop the clock.
-func (r *faultRig) liftLimits() {
-	bubble.UseVolume(r.victim, bubble.Volume{BytesPerSecond: 1 << 50, IOPS: 1 << 50})
-}
-
 func freeze(r *faultRig) func() {
-	r.liftLimits()
 	r.victim.Signal(syscall.SIGSTOP)
 	return func() { r.victim.Signal(syscall.SIGCONT) }
 }
@@ -82,8 +75,6 @@ func pause(r *faultRig) func() {
 
 func cut(others ...int) func(*faultRig) func() {
 	return func(r *faultRig) func() {
-		r.liftLimits()
-
 		var heal []func()
 		for _, other := range others {
 			heal = append(heal, bubble.Cut(r.victim, r.Brokers[other-1]))
@@ -126,7 +117,6 @@ func drain(r *faultRig) func() {
 
 func fillDisk(r *faultRig) func() {
 	const capacity = 1 << 30
-	r.liftLimits()
 	bubble.SetDisk(r.victim, capacity, capacity)
 
 	return func() {
@@ -137,7 +127,7 @@ func fillDisk(r *faultRig) func() {
 
 func (r *faultRig) replaceVolume(v bubble.Volume) func() {
 	bubble.UseVolume(r.victim, v)
-	return r.liftLimits
+	return func() { bubble.UseVolume(r.victim, r.volume) }
 }
 
 func slowDisk(r *faultRig) func() {

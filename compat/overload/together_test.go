@@ -3,17 +3,22 @@
 package overload
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/overload"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
@@ -132,6 +137,21 @@ type faultRig struct {
 	app    *overload.Application
 }
 
+// advisedTimeouts are those of docs/develop/failures.md for a vanished machine. With its defaults, a client loses 10 to 20 s
+// each time that it happens to choose that broker. Its share consumer also gives up a fetch before the dial fails, and
+// then keeps the old leader until its metadata expires after five minutes.
+func advisedTimeouts() []kgo.Opt {
+	return []kgo.Opt{
+		kgo.Dialer(dialBriefly), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProduceRequestTimeout(3 * time.Second),
+		kgo.FetchMaxWait(time.Second), kgo.MetadataMinAge(time.Second),
+	}
+}
+
+// dialBriefly also serves the load, which must keep its other timeouts.
+func dialBriefly(ctx context.Context, _, address string) (net.Conn, error) {
+	return process.DialWith(ctx, net.Dialer{Timeout: 2 * time.Second}, address)
+}
+
 func startFaultRig(t *testing.T, l layout, f fault, admission bool) *faultRig {
 	brokers := 3
 	if f.needsSpare {
@@ -139,9 +159,6 @@ func startFaultRig(t *testing.T, l layout, f fault, admission bool) *faultRig {
 	}
 	settings := []string{"sluice.balancer.enable=false", "offsets.topic.num.partitions=6",
 		"transaction.state.log.num.partitions=6", "share.coordinator.state.topic.num.partitions=6"}
-	if f.needsNoWAL {
-		settings = append(settings, "sluice.wal.max.bytes=0")
-	}
 	if !admission {
 		settings = append(settings, "sluice.admission.delay.ms=0")
 	}
@@ -153,7 +170,12 @@ func startFaultRig(t *testing.T, l layout, f fault, admission bool) *faultRig {
 		s.Sluice("topic create " + topic + " -p 3 -r 3")
 	}
 
-	app, err := overload.Start(t.Context(), s.Seeds(), overload.Topics{Events: "events", Ledger: "ledger", Jobs: "jobs"})
+	var opts []kgo.Opt
+	if f.isSilent {
+		opts = advisedTimeouts()
+	}
+
+	app, err := overload.Start(t.Context(), s.Seeds(), overload.Topics{Events: "events", Ledger: "ledger", Jobs: "jobs"}, opts...)
 	t.Cleanup(app.Close)
 	s.Must(err)
 
@@ -164,14 +186,16 @@ func startFaultRig(t *testing.T, l layout, f fault, admission bool) *faultRig {
 	return r
 }
 
-// measure also requires that a load that has succeeded is stored exactly once. It ends the cluster.
+// measure also requires that no record is lost: a load that has succeeded is stored exactly once, the application reads all
+// of its own, and each job is accepted in the end. It ends the cluster.
 func (r *faultRig) measure(f fault, after time.Duration) (o outcome) {
+	before := r.epochs()
 	seen := r.app.During(func() {
 		began := time.Now()
 		sent := make(chan struct{})
 		go func() {
 			defer close(sent)
-			o.loadFailure = r.load.Run(r.T.Context(), r.Seeds(), "bulk")
+			o.loadFailure = r.load.Run(r.T.Context(), r.Seeds(), "bulk", kgo.Dialer(dialBriefly))
 			o.loadTook = time.Since(began)
 		}()
 
@@ -186,17 +210,56 @@ func (r *faultRig) measure(f fault, after time.Duration) (o outcome) {
 		<-sent
 	})
 
-	// A change of leader fails the acknowledgements of the jobs that a worker happens to hold, which are then delivered again.
-	o.failures = slices.DeleteFunc(seen.Failures, func(err error) bool { return errors.Is(err, overload.ErrAcknowledgement) })
+	r.admin = kadm.NewClient(r.Connect())
+	o.failures = r.unexplained(seen.Failures, before)
 	o.longest = max(seen.Events.Quantile(1), seen.Jobs.Quantile(1), seen.Commits.Quantile(1), seen.Transactions.Quantile(1))
+	if err := errors.Join(seen.Failures...); errors.Is(err, overload.ErrMissing) {
+		r.T.Error(err)
+	}
 	if o.loadFailure == nil {
-		r.admin = kadm.NewClient(r.Connect())
 		r.awaitStored("bulk", r.load.Records())
 	}
+	r.awaitJobsAccepted()
 
 	r.app.Close()
 	for _, b := range r.Brokers {
 		b.Kill()
 	}
 	return o
+}
+
+// unexplained omits the failed acknowledgements in partitions that have had an election. That ends the acquisitions of
+// the jobs that a worker happens to hold, which are then delivered again.
+func (r *faultRig) unexplained(failures []error, before overload.Epochs) (others []error) {
+	now := r.epochs()
+	for _, err := range failures {
+		var failed overload.AcknowledgementError
+		isAcknowledgement := errors.As(err, &failed)
+		partition := fmt.Sprint(failed.Topic, "-", failed.Partition)
+		if isAcknowledgement && now[partition] != before[partition] {
+			r.T.Logf("after an election: %v", err)
+		} else {
+			others = append(others, err)
+		}
+	}
+	return others
+}
+
+// awaitJobsAccepted waits until the queue has moved past all jobs that exist now.
+func (r *faultRig) awaitJobsAccepted() {
+	var ends kadm.ListedOffsets
+	r.Eventually(func() (err error) {
+		ends, err = r.admin.ListEndOffsets(r.T.Context(), "jobs")
+		return cmp.Or(err, ends.Error())
+	})
+
+	r.Eventually(func() error {
+		groups, err := r.admin.DescribeShareGroupOffsets(r.T.Context(), "jobs")
+		ends.Each(func(end kadm.ListedOffset) {
+			if at, _ := groups["jobs"].Offsets.Lookup("jobs", end.Partition); err == nil && at.StartOffset < end.Offset {
+				err = fmt.Errorf("partition %d of the queue stays at offset %d of %d", end.Partition, at.StartOffset, end.Offset)
+			}
+		})
+		return err
+	})
 }

@@ -21,8 +21,15 @@ const (
 	patience = 90 * time.Second
 )
 
-// ErrAcknowledgement marks a failed acknowledgement of a job in Result.Failures.
-var ErrAcknowledgement = errors.New("acknowledge a job")
+// ErrMissing marks the failure in Result.Failures that counts the records that have not arrived.
+var ErrMissing = errors.New("records have not arrived")
+
+// AcknowledgementError is a failed acknowledgement of jobs in Result.Failures.
+type AcknowledgementError struct{ kgo.ShareAckResult }
+
+func (e AcknowledgementError) Error() string {
+	return fmt.Sprintf("acknowledge jobs of %s-%d: %v", e.Topic, e.Partition, e.Err)
+}
 
 // Topics are those of an Application. They must exist. The names also serve for its groups and its transactional id.
 type Topics struct{ Events, Ledger, Jobs string }
@@ -71,8 +78,10 @@ func Start(ctx context.Context, seeds []string, topics Topics, opts ...kgo.Opt) 
 		a.fail(errors.New("a group member was removed"))
 	}
 	acknowledged := func(_ *kgo.Client, results kgo.ShareAckResults) {
-		if err := results.Error(); err != nil {
-			a.fail(fmt.Errorf("%w: %w", ErrAcknowledgement, err))
+		for _, result := range results {
+			if result.Err != nil {
+				a.fail(AcknowledgementError{ShareAckResult: result})
+			}
 		}
 	}
 	for _, part := range []struct {
@@ -120,7 +129,7 @@ func (a *Application) During(job func()) Result {
 	r := a.result
 	a.result = Result{}
 	if n := len(a.undecided); n > 0 {
-		r.Failures = append(r.Failures, fmt.Errorf("%d records have not arrived", n))
+		r.Failures = append(r.Failures, fmt.Errorf("%d %w", n, ErrMissing))
 	}
 	for _, l := range []Latencies{r.Events, r.Jobs, r.Commits, r.Transactions} {
 		slices.Sort(l)
