@@ -14,8 +14,6 @@ const (
 	queueSegments = 128
 	// syncDepth is how many segments a bounded checkpoint syncs in parallel. They share the file system's journal commits.
 	syncDepth = 16
-	// fastRate is in bytes per second. A disk that fills a file faster also completes a syncfs quickly.
-	fastRate = 200e6
 	// A checkpoint that ends within quickCheckpoint cannot delay a commit for longer, and is cheaper with a syncfs.
 	quickCheckpoint = 750 * time.Millisecond
 	// A checkpoint that is late and below scarceRate after a quarter of its segments lacks disk operations. Larger files
@@ -70,8 +68,8 @@ func (l *Log) isAhead() bool {
 
 // needsBound reports whether a syncfs for so many segments could keep commits from the disk for long. It also writes
 // those of the active file, which must be large enough to outlast a slower checkpoint.
-func (l *Log) needsBound(segments int, s schedule) bool {
-	if l.o.Priority == nil || s.fast {
+func (l *Log) needsBound(segments int) bool {
+	if l.o.Priority == nil {
 		return false
 	}
 

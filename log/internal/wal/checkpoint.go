@@ -145,7 +145,6 @@ func (l *Log) retire(f *file) error {
 		expected: min(filledIn, f.busyWithin()),
 		file:     f,
 		heavy:    busy && f.capacity() >= heavySize,
-		fast:     float64(f.used()) > fastRate*filledIn.Seconds(),
 	}))
 	if len(segments) > queueSegments {
 		l.maintenance.perSegment = (l.o.Clock.Steady() - began) / time.Duration(len(segments))

@@ -18,10 +18,9 @@ const (
 
 // load is what a checkpoint knows of the commits, without waiting for their lock.
 type load struct {
-	percent    atomic.Int64 // how full the active file is
-	heavyUntil atomic.Int64 // on the monotonic clock
-	growing    atomic.Bool  // by a checkpoint
-	extending  atomic.Bool  // the last commit has extended a file that is far below its limit
+	percent   atomic.Int64 // how full the active file is
+	growing   atomic.Bool  // by a checkpoint
+	extending atomic.Bool  // the last commit has extended a file that is far below its limit
 }
 
 // observe takes the active file, which may be nil. The caller holds Log.mu.
@@ -33,23 +32,15 @@ func (d *load) observe(f *file) {
 	}
 }
 
-// Heavy reports whether checkpoints follow each other within seconds. Each of them writes the buffered appends of its segments.
-func (l *Log) Heavy() bool { return int64(l.o.Clock.Steady()) < l.load.heavyUntil.Load() }
-
 // schedule is the pace of a checkpoint: that at which the active file fills, and at least that of a file that fills within expected.
 type schedule struct {
 	began, expected time.Duration
 	file            *file // that retires
-	heavy           bool  // Heavy holds until maintainEvery after the last turn
-	fast            bool  // the file has filled at fastRate
+	heavy           bool  // the file has heavySize, and has filled quickly
 }
 
 // awaitTurn returns when segment i of n is due.
 func (l *Log) awaitTurn(s schedule, i, n int) {
-	if s.heavy {
-		l.load.heavyUntil.Store(int64(l.o.Clock.Steady() + maintainEvery))
-	}
-
 	due := spreadOver * float64(i) / float64(n)
 	for l.o.Priority != nil && l.urgent.Load() == 0 && float64(l.load.percent.Load()) < 100*due &&
 		float64(l.o.Clock.Steady()-s.began) < float64(s.expected)*due {
@@ -59,7 +50,7 @@ func (l *Log) awaitTurn(s schedule, i, n int) {
 
 // syncSpread writes the segments one after the other, and then syncs them. A commit thus waits behind one segment, and not behind all.
 func (l *Log) syncSpread(segments []Segment, s schedule) error {
-	if l.needsBound(len(segments), s) {
+	if l.needsBound(len(segments)) {
 		return l.syncBounded(segments, s)
 	}
 	if len(segments) <= fewSegments || l.o.Spreads != nil && !l.o.Spreads() {
@@ -72,7 +63,7 @@ func (l *Log) syncSpread(segments []Segment, s schedule) error {
 		}
 	}
 
-	if l.needsBound(len(segments), s) { // A load has begun meanwhile.
+	if l.needsBound(len(segments)) { // A load has begun meanwhile.
 		return l.syncBounded(segments, schedule{file: s.file})
 	}
 	return l.o.SyncWritten(len(segments), func(i int) error { return segments[i].Sync() })
