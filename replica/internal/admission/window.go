@@ -47,9 +47,8 @@ func newWindow(now, roundTrip time.Duration) *window {
 	return &window{limit: initialLimit + int64(roundTrip.Seconds()*initialRate), usedAt: now, period: period{start: now}}
 }
 
-// hasRoom ignores a window that only light tickets fill, so that they cannot starve the queue.
 func (w *window) hasRoom() bool {
-	if w.used < w.limit || w.used == w.light[small]+w.light[large]+w.light[sparse] {
+	if w.used < w.limit {
 		return true
 	}
 
