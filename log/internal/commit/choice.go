@@ -11,9 +11,6 @@ const (
 	minPatience, maxPatience = 4, 240
 	// A trial wins if it costs at most this fraction of the path in use.
 	winningRatio = 0.9
-	// A trial does not see the second write of the write-ahead log's entries. On a narrow disk, that moves the ratio
-	// in favour of the segments, which then win a tie.
-	narrowBias = 0.1
 	// patiencePerLoss spaces out trials that lose by much, so that they add about 1 % to the cost.
 	patiencePerLoss = 200
 )
@@ -102,8 +99,8 @@ func (c *choice) endTrial(cost float64) {
 	c.trial, c.windows = false, 0
 	c.widest = 0
 	wins := winningRatio
-	if c.narrow {
-		wins += [...]float64{viaWAL: narrowBias, viaSegments: -narrowBias}[c.chosen]
+	if c.narrow { // A trial does not see the log's second write. So the segments win a tie, and the log needs twice the margin.
+		wins = [...]float64{viaWAL: 1, viaSegments: 1 - 2*(1-winningRatio)}[c.chosen]
 	}
 	if c.settling = ratio > wins; !c.settling {
 		c.chosen, c.cost, c.patience[viaWAL] = 1-c.chosen, cost, 0

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/log/internal/tail"
+	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -22,7 +23,6 @@ const (
 	// A syncfs is slow if it takes more than syncFSFloor, and slowFactor times as long as parallel syncs.
 	syncFSFloor = 100 * time.Millisecond
 	slowFactor  = 4
-	syncWorkers = 16
 )
 
 // Plan is what one round must make durable.
@@ -162,7 +162,7 @@ func runJobs(jobs []func() error) error {
 		return nil
 	}
 	var wg sync.WaitGroup
-	errs := make([]error, min(len(jobs), syncWorkers))
+	errs := make([]error, min(len(jobs), wal.SyncDepth))
 	for w := range errs {
 		wg.Go(func() {
 			for i := w; i < len(jobs) && errs[w] == nil; i += len(errs) {

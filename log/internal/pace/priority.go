@@ -18,9 +18,8 @@ const (
 	// A slow commit congests the disk for holdFactor times its duration, up to maxHold.
 	holdFactor = 10
 	maxHold    = time.Second
-	// An operation waits at most maxWait for its turn, and rests at most maxRest afterwards.
+	// An operation waits at most maxWait for its turn, and at most that much of its work counts for its rest.
 	maxWait = 100 * time.Millisecond
-	maxRest = 50 * time.Millisecond
 )
 
 // Priority lets commits go first. While they are slow, other operations take turns, and each then leaves the disk to
@@ -99,5 +98,5 @@ func (p *Priority) yield(wait, worked time.Duration, op func()) {
 	}
 	began := p.clock.Steady()
 	op()
-	task.Pause(p.clock, min((worked+p.clock.Steady()-began)/2, maxRest), p.closed)
+	task.Pause(p.clock, min(worked+p.clock.Steady()-began, maxWait)/2, p.closed)
 }

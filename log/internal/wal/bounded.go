@@ -12,8 +12,8 @@ import (
 const (
 	// A checkpoint of more than queueSegments fills the queue of a device if it writes them at once.
 	queueSegments = 128
-	// syncDepth is how many segments a bounded checkpoint syncs in parallel. They share the file system's journal commits.
-	syncDepth = 16
+	// SyncDepth is how many files a bounded checkpoint or a commit round syncs in parallel. They share the file system's journal commits.
+	SyncDepth = 16
 	// A checkpoint that ends within quickCheckpoint cannot delay a commit for longer, and is cheaper with a syncfs.
 	quickCheckpoint = 750 * time.Millisecond
 	// A checkpoint that is late and below scarceRate after a quarter of its segments lacks disk operations. Larger files
@@ -111,14 +111,14 @@ func (l *Log) syncBounded(segments []Segment, s schedule) error {
 	from += (lastPercent - from) * headStart / 100
 
 	syncs, ctx := errgroup.WithContext(context.Background())
-	syncs.SetLimit(syncDepth)
+	syncs.SetLimit(SyncDepth)
 	next := 0
 	for ; next < len(segments) && l.urgent.Load() == 0 && ctx.Err() == nil; next++ {
 		l.allowed.set(from + (lastPercent-from)*int64(next+1)/int64(len(segments)))
-		if next%syncDepth == 0 {
+		if next%SyncDepth == 0 {
 			l.awaitTurn(s, next, len(segments))
 			l.extendIfScarce(s, next, len(segments))
-			s.file.eraseStale(1 + (len(segments)-next)/syncDepth)
+			s.file.eraseStale(1 + (len(segments)-next)/SyncDepth)
 		}
 
 		seg := segments[next]

@@ -12,8 +12,8 @@ const (
 	growthFactor = 8
 	freeShare    = 16
 	// Each step costs a checkpoint, and the appends overflow meanwhile. A file that has covered manySegments within
-	// fastFill therefore grows by fastGrowth.
-	manySegments, fastFill, fastGrowth = 24, time.Second, 256
+	// fastFill therefore grows by the factor that takes a new one to usualSize.
+	manySegments, fastFill = 24, time.Second
 
 	// Without Options.MaxBytes a file grows to usualSize, or to pieceSize for each of its segments, so that a checkpoint
 	// writes large pieces. largestSize bounds the replay, which reads both files and writes their entries.
@@ -47,7 +47,7 @@ func (l *Log) nextSize(f *file, filledIn time.Duration) int64 {
 
 	factor := int64(growthFactor)
 	if len(f.segments) >= manySegments && filledIn < fastFill {
-		factor = fastGrowth
+		factor = usualSize / initialSize
 	}
 	limit := l.sizeLimit(len(f.segments), spare)
 	return max(f.size, min(max(factor*f.size, initialSize), limit, f.size+spare/freeShare)&^(blockSize-1))

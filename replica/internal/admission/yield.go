@@ -6,9 +6,8 @@ const (
 	// Heavy writers pause for the first pauseFor of each pauseEvery on the wall clock. All leaders then pause together;
 	// otherwise each would take what another leaves.
 	pauseEvery, pauseFor = time.Second, 300 * time.Millisecond
-	// A follower is behind if it lacks minBacklog, and what is written in maxLag.
+	// A follower is behind if it lacks minBacklog, and what is written in the time of one pause.
 	minBacklog = 2 << 20
-	maxLag     = 300 * time.Millisecond
 	// A follower that is as fast as the others gains about 40 % of what is written. The pauses help if it gains 1/minGain
 	// over trialTime or longer.
 	minGain   = 5
@@ -55,7 +54,7 @@ func (y *yielding) tick(now time.Duration, o Observation, slowed bool) {
 	y.debt = max(y.debt-TickEvery/repayment, 0)
 	y.resting = y.debt > maxDebt || (y.resting && y.debt > maxDebt/5)
 
-	behind := max(minBacklog, int64(y.rate*maxLag.Seconds()))
+	behind := max(minBacklog, int64(y.rate*pauseFor.Seconds()))
 	switch {
 	case y.resting, o.Backlog < behind/2:
 		y.active = false
