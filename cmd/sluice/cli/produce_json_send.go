@@ -42,14 +42,17 @@ type roundSender struct {
 	unbatched *unbatched
 	progress  *progress
 
-	stored map[string]int64 // records by topic
-	rows   []sentRow
+	stored    map[string]int64 // records by topic
+	rows      []sentRow
+	restamped bool
 }
 
 // send returns the error of the first line that is not stored. A broker rejects a whole batch for one record or for its
 // size, so send halves what was rejected until it is stored or a single record.
 func (s *roundSender) send(round []*delivery) error {
 	s.attempt(round)
+	s.noteRestamping(round)
+
 	failed := slices.DeleteFunc(slices.Clone(round), func(d *delivery) bool { return d.outcome == recordStored })
 	if len(failed) == 0 {
 		return nil
@@ -67,6 +70,14 @@ func (s *roundSender) send(round []*delivery) error {
 		return err
 	}
 	return s.send(failed[half:])
+}
+
+func (s *roundSender) noteRestamping(round []*delivery) {
+	sent := make([]*kgo.Record, len(round))
+	for i, d := range round {
+		sent[i] = d.record
+	}
+	s.restamped = s.restamped || s.c.dialer.rejections.Restamped(sent)
 }
 
 func blamesContent(err error) bool {
@@ -177,7 +188,7 @@ func (s *roundSender) summarize() error {
 	for _, topic := range slices.Sorted(mapKeys(s.stored)) {
 		s.e.say("sent %s to %s", count(s.stored[topic], "record"), topic)
 	}
-	if s.c.dialer.rejections.Restamped() {
+	if s.restamped {
 		s.e.warn("the broker has replaced timestamps with its own time, because of message.timestamp.type=LogAppendTime")
 	}
 

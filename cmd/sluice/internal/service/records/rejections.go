@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -19,8 +20,8 @@ import (
 type Rejections struct {
 	mu    sync.Mutex
 	first map[rejectedPartition]string
-	// restamped is true once a response has had a log append time, which franz-go drops too.
-	restamped bool
+	// appendTimes has each partition's last log append time, which franz-go drops too.
+	appendTimes map[rejectedPartition]int64
 }
 
 // rejectedPartition has the topic's name or its id, depending on the version of the response.
@@ -66,18 +67,25 @@ func (r *Rejections) Reason(record *kgo.Record, err error) (reason string) {
 	return reason
 }
 
-// Forget drops the messages, so that Reason returns those of later requests.
+// Forget drops the responses, so that Reason and Restamped tell of later requests.
 func (r *Rejections) Forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.first)
+	clear(r.appendTimes)
 }
 
-// Restamped reports whether a broker has replaced the timestamps of a stored batch.
-func (r *Rejections) Restamped() bool {
+// Restamped reports whether a broker has replaced the timestamps of the records that were sent since Forget. The response
+// to a repeated batch has a log append time in every topic, but with CreateTime that is the time of one of its records.
+func (r *Rejections) Restamped(sent []*kgo.Record) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.restamped
+	for _, ms := range r.appendTimes {
+		if !slices.ContainsFunc(sent, func(record *kgo.Record) bool { return record.Timestamp.UnixMilli() == ms }) {
+			return true
+		}
+	}
+	return false
 }
 
 // read takes a response without its length.
@@ -93,11 +101,15 @@ func (r *Rejections) read(frame []byte, version int16) {
 	defer r.mu.Unlock()
 	if r.first == nil {
 		r.first = make(map[rejectedPartition]string)
+		r.appendTimes = make(map[rejectedPartition]int64)
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			r.restamped = r.restamped || (p.ErrorCode == 0 && p.LogAppendTime > 0)
 			key := rejectedPartition{t.Topic, t.TopicID, p.Partition, p.ErrorCode}
+			if p.ErrorCode == 0 && p.LogAppendTime > 0 {
+				r.appendTimes[key] = p.LogAppendTime
+			}
+
 			kept := p.ErrorCode == kerr.InvalidRecord.Code && len(p.ErrorRecords) > 0 || p.ErrorCode == kerr.PolicyViolation.Code
 			if kept && p.ErrorMessage != nil && r.first[key] == "" {
 				r.first[key] = *p.ErrorMessage
