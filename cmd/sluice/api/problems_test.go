@@ -52,6 +52,17 @@ func TestProblemsNameOnlyWhatMayBeDescribed(t *testing.T) {
 	}
 }
 
+func TestSlowedWritersNeedAllTheirTopics(t *testing.T) {
+	may := func(r acl.Resource) bool { return r.Name != "secret" }
+	for other, named := range map[string]bool{"open2": true, "secret": false} {
+		slowed := host.Problem{Kind: "writes_slowed", Text: "the most bytes come from payroll", Topics: []string{"open1", other}}
+		text := fmt.Sprintf("%#v", visibleProblems([]host.Problem{slowed}, may))
+		if strings.Contains(text, "payroll") != named || !strings.Contains(text, "open1") || strings.Contains(text, "secret") {
+			t.Errorf("with the topic %s: %s", other, text)
+		}
+	}
+}
+
 func TestOnlyLastingFailuresAreProblems(t *testing.T) {
 	for name, c := range map[string]struct {
 		every, lasts, quiet time.Duration
