@@ -29,6 +29,11 @@ const (
 	maxMillis = int64(math.MaxInt64 / time.Millisecond)
 )
 
+// leaseSettings are the only settings of the source that the renewal of a lease sees.
+var leaseSettings = []string{
+	"cleanup.policy", "min.compaction.lag.ms", "delete.retention.ms", config.CleanupSuspendedKey, retentionPolicy, config.AckedGroupsKey,
+}
+
 // compactionLeases holds, by topic, when this broker last asked for settings of the source that allowed its compaction (M12).
 type compactionLeases struct {
 	mu    sync.Mutex
@@ -90,7 +95,7 @@ func (r *runner) mayCompact(ctx context.Context, m *meta.Mirror, local map[strin
 	for topic := range local {
 		resources = append(resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
-			ConfigNames: []string{"cleanup.policy", "min.compaction.lag.ms", "delete.retention.ms", retentionPolicy, config.AckedGroupsKey},
+			ConfigNames: leaseSettings,
 		})
 	}
 	agreed, _ := r.source.agreedSettings(ctx, resources)

@@ -1,7 +1,9 @@
 package mirror
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -31,6 +33,9 @@ func TestCopyCompactsOnlyWhatItsSourceMay(t *testing.T) {
 		}
 
 		source["sluice.cleanup.suspended"] = kmsg.DescribeConfigsResponseResourceConfig{Value: new("true")}
+		maps.DeleteFunc(source, func(name string, _ kmsg.DescribeConfigsResponseResourceConfig) bool {
+			return !slices.Contains(leaseSettings, name) // A broker describes only what it is asked for.
+		})
 		if source.allowCompaction(local) {
 			t.Errorf("%+v: the copy of a suspended topic may be compacted", c)
 		}
