@@ -119,6 +119,17 @@ func TestOnlyFalseEndsTheSuspension(t *testing.T) {
 	}
 }
 
+// The lifting of a protection must be the only change of its request.
+func TestTopicCreatedUnsuspendedCanLoseItsProtection(t *testing.T) {
+	m := backupMachine(t, 1, 2, 3)
+	m.do(t, setLevel(int16(feature.Level12), FeatureUpgrade))
+	topic := NewTopic{Name: "orders", Partitions: 1, Replication: 1}
+	topic.Config = []ConfigValue{{config.CleanupSuspendedKey, new("false")}, {config.ProtectionKey, new("true")}}
+	checkErr(t, "create", m.do(t, CreateTopics{Topics: []NewTopic{topic}}).(CreateTopicsResult).Topics[0].Err, "")
+
+	checkErr(t, "lift", m.setOn(t, ResourceTopic, "orders", config.ProtectionKey, "false"), "")
+}
+
 func TestCancelledTopicRestoreIsPurged(t *testing.T) {
 	for taken := 1; taken <= 2; taken++ {
 		m := backupMachine(t, 1, 2, 3)

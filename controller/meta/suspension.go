@@ -9,11 +9,11 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// settleSuspension adapts the next overrides of a topic. A replacement that omits the suspension keeps it. The value false
-// removes the setting, so that a restored topic ends with the settings that it had.
+// settleSuspension adapts the next overrides of a topic. A replacement that omits the suspension keeps it. A change to false
+// removes the setting, so that a restored topic ends with the settings that it had. A topic that was created with false keeps it.
 func settleSuspension(old, next map[string]string, replace bool) {
 	switch value := next[config.CleanupSuspendedKey]; {
-	case value == "false":
+	case value == "false" && old[config.CleanupSuspendedKey] != "false":
 		delete(next, config.CleanupSuspendedKey)
 	case value == "" && replace && old[config.CleanupSuspendedKey] == "true":
 		next[config.CleanupSuspendedKey] = "true"

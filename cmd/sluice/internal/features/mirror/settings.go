@@ -100,7 +100,7 @@ func overridesFor(described []kmsg.DescribeConfigsResponseResourceConfig, defaul
 		case err != nil:
 			unsupported = append(unsupported, name)
 		case !explicit && value == defaults[name]:
-		case name == config.CleanupSuspendedKey && value == "false": // The controller stores only true.
+		case name == config.CleanupSuspendedKey && value == "false": // The controller does not store a change to false.
 		case feature.Level(key.FeatureLevel) > level:
 			unsupported = append(unsupported, fmt.Sprintf("%s (needs feature level %d)", name, key.FeatureLevel))
 		default:
