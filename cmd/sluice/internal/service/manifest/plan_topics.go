@@ -38,6 +38,8 @@ func (c Change) differences(prefix string, current, wanted map[string]string) (c
 			continue
 		} else if set {
 			change.From = &value
+		} else if key == config.CleanupSuspendedKey && change.To == "false" { // The controller does not store a change to false.
+			continue
 		}
 		changes, ops = append(changes, change), append(ops, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: new(change.To)})
 	}
