@@ -17,7 +17,7 @@ import (
 // ofDeleteDelay describes the loss from a shorter delete delay, which also applies to the deletions that are waiting.
 func ofDeleteDelay(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) ([]string, error) {
 	at := slices.IndexFunc(ops, func(op kadm.AlterConfig) bool { return op.Name == config.DeleteDelayKey })
-	if kind, _, _ := r.Parts(); kind != kmsg.ConfigResourceTypeBroker || at < 0 {
+	if kind, _, broker := r.Parts(); kind != kmsg.ConfigResourceTypeBroker || broker >= 0 || at < 0 { // No broker has a value of its own.
 		return nil, nil
 	}
 
