@@ -41,6 +41,7 @@ func (r *replicated) setVoters() {
 		}
 	}
 	r.voters.Store(&voters)
+	r.setLeftSlowDisk(r.leftSlowDisk.Load())
 	var peers []Replica
 	for _, id := range ids {
 		if node, ok := r.nodes[id]; ok && id != r.self {

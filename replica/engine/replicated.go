@@ -60,7 +60,7 @@ type replicated struct {
 
 	reassignment atomic.Pointer[reassignment] // nil in a managed group
 	resigned     atomic.Bool                  // lead was changed while the group was blocked
-	leftSlowDisk atomic.Bool                  // leaveSlowDisk has ended its last leadership
+	leftSlowDisk atomic.Bool                  // it is the preferred leader, and leaveSlowDisk has ended its last leadership
 	ranked       atomic.Bool                  // Spec.Ranked
 	detoured     atomic.Bool                  // Spec.Detour
 	syncCanWait  atomic.Bool                  // Synced needs no round of its own (E18); take resets it under the inbox's lock

@@ -25,11 +25,14 @@ func (e *Engine) DiskSlow() bool { return e.disk.slowFor.Load() > 0 }
 func (e *Engine) LostLeadershipToDisk() bool {
 	return slices.ContainsFunc(e.All(), func(p *Partition) bool {
 		r := p.rep.Load()
-		if r == nil || r.managed || !r.leftSlowDisk.Load() || r.lead.Load().Leading {
-			return false
-		}
-		return slices.Index(*r.voters.Load(), e.self) == 0
+		return r != nil && r.leftSlowDisk.Load() && !r.lead.Load().Leading
 	})
+}
+
+// setLeftSlowDisk keeps the mark only for the preferred leader, so that a later reassignment cannot revive it.
+// The caller holds mu.
+func (r *replicated) setLeftSlowDisk(left bool) {
+	r.leftSlowDisk.Store(left && !r.managed && slices.Index(*r.voters.Load(), r.e.self) == 0)
 }
 
 // BrokerSlow reports that DiskSlow is true on another broker. Each of its heartbeats repeats that.
@@ -60,6 +63,9 @@ func (r *replicated) leaveSlowDisk() {
 		r.leftSlowDisk.Store(false)
 		return
 	}
+	if r.leftSlowDisk.Load() { // The transfer may fail, and only a tick removes the mark then.
+		r.quiescence.prolong()
+	}
 
 	committed := r.g.Commit()
 	if !e.DiskSlow() { // Volumes that hung together do not recover at the same instant, and a stall is reported for up to a second longer.
@@ -83,7 +89,7 @@ func (r *replicated) leaveSlowDisk() {
 
 		to := r.firstReady(r.target, eligible)
 		if to != 0 {
-			r.leftSlowDisk.Store(true)
+			r.setLeftSlowDisk(true)
 			g.TransferLeader(to)
 		}
 		return to != 0

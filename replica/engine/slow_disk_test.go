@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/group"
 )
 
 // slowSyncs makes each sync on the given brokers take between half of limit and limit, until restore is called.
@@ -250,5 +251,58 @@ func TestTransferToStalledDisk(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		mustCommit(t, p, "two")
+	})
+}
+
+// markLeftSlowDisk does to broker 1 what a transfer from a slow disk does.
+func (f *fabric) markLeftSlowDisk() {
+	r := f.at(1).rep.Load()
+	r.do(func(*group.Group) { r.setLeftSlowDisk(true) })
+	synctest.Wait()
+}
+
+func TestReassignmentDoesNotBlameADiskThatWasSlow(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, _ *Partition) {
+		f.same(1, 2, 3)
+		for _, b := range f.brokers {
+			b.engine.SetLeaderRebalance(false)
+		}
+
+		e := f.brokers[0].engine
+		if err := e.Elect(t.Context(), []Election{{Partition: partitionID(1), To: 2}})[0]; err != nil {
+			t.Fatal(err)
+		}
+		f.markLeftSlowDisk()
+		if !e.LostLeadershipToDisk() {
+			t.Error("the preferred leader does not report its loss")
+		}
+
+		f.open(Spec{Replicas: on(2, 1, 3)})
+		f.open(Spec{Replicas: on(1, 2, 3)})
+		if e.LostLeadershipToDisk() {
+			t.Error("the loss is reported again after two reassignments")
+		}
+
+		f.open(Spec{Replicas: on(2, 1, 3)})
+		f.markLeftSlowDisk()
+		f.open(Spec{Replicas: on(1, 2, 3)})
+		if e.LostLeadershipToDisk() {
+			t.Error("a loss is reported from before the broker was the preferred leader")
+		}
+	})
+}
+
+func TestFailedTransferDoesNotBlameTheDiskLater(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, _ *Partition) {
+		f.allUp()
+		f.same(1, 2, 3)
+		e := f.brokers[0].engine
+		e.noteSlowDisk()
+		f.markLeftSlowDisk()
+
+		time.Sleep(2 * slowTicks * tickEvery)
+		if e.group(partitionID(1)).leftSlowDisk.Load() {
+			t.Error("an idle leader has kept the mark, and would blame its disk for the next election")
+		}
 	})
 }
