@@ -9,10 +9,13 @@ import (
 // maxAllowance bounds how much later a hung disk is noticed during a very large round.
 const maxAllowance = time.Minute
 
-// allowance returns how much longer than stallAfter the current round may take: up to twice the time that its bytes
+// allowance returns how much longer than stallAfter the current round may take: up to four times the time that its bytes
 // need at the recent rate. It is zero for the rounds that admission bounds.
+//
+// A sync also waits for what is appended while it runs, which under a flood is up to three times the round's own bytes.
+// Those appends are not counted, because they continue on a hung disk.
 func allowance(r commit.Reading) time.Duration {
-	return min(max(2*r.Expected-stallAfter, 0), maxAllowance)
+	return min(max(4*r.Expected-stallAfter, 0), maxAllowance)
 }
 
 func workedAgo(r commit.Reading) (ago time.Duration, known bool) {

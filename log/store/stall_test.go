@@ -15,7 +15,12 @@ func TestStalledDisk(t *testing.T) {
 	for _, c := range []struct {
 		op   vfs.Op
 		what string
-	}{{vfs.OpSync | vfs.OpSyncFS, "a sync"}, {vfs.OpWrite, "a write to topic1-0"}} {
+		load int // appends of 512 KiB in each second of the stall
+	}{
+		{vfs.OpSync | vfs.OpSyncFS, "a sync", 0},
+		{vfs.OpSync | vfs.OpSyncFS, "a sync", 8},
+		{vfs.OpWrite, "a write to topic1-0", 0},
+	} {
 		clk, warned := clock.NewManual(testStart), &warnings{}
 		inject := vfs.Inject(vfs.Memory())
 		o := testOptions(t, inject, clk)
@@ -52,6 +57,9 @@ func TestStalledDisk(t *testing.T) {
 			t.Errorf("after a pause of the process: %s", s.Stalled())
 		}
 		for range stallAfter / stallEvery {
+			for range c.load {
+				must(l.Append(values(1, strings.Repeat("a", 512<<10)), AppendOptions{}))
+			}
 			clk.Advance(stallEvery)
 			s.stalls.look()
 		}
