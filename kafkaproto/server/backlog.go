@@ -26,6 +26,8 @@ type backlog struct {
 	received  atomic.Int64 // all bytes so far
 	catchUpTo atomic.Int64 // the value of received that covers what was written before Server.CatchUp
 	idle      idleTime
+	// silentSince is when the reader began to wait for the next byte, also within a frame. It is 0 unless it waits.
+	silentSince atomic.Int64
 
 	// The reader alone uses these.
 	age    time.Duration // the longest that the next byte can have waited at agedAt
@@ -73,14 +75,25 @@ func (b *backlog) advance(now time.Time) {
 func (b *backlog) beginRead(now time.Time, betweenFrames bool) {
 	b.advance(now)
 	b.idle.set(now, betweenFrames)
+	b.silentSince.CompareAndSwap(0, now.UnixNano())
 }
 
 // endRead takes off the time that the reader has waited for the client.
 func (b *backlog) endRead(now time.Time, n int) {
 	b.idle.set(now, false)
+	if n > 0 {
+		b.silentSince.Store(0)
+	}
+
 	b.received.Add(int64(n))
 	b.age = max(b.age-now.Sub(b.agedAt), 0)
 	b.agedAt = now
+}
+
+// isSilent reports whether the client has stopped sending, as one does that is suspended or gone in the middle of a frame.
+func (b *backlog) isSilent(now time.Time) bool {
+	since := b.silentSince.Load()
+	return since != 0 && now.Sub(time.Unix(0, since)) >= slowFrame
 }
 
 func (b *backlog) isCatchingUp() bool { return b.received.Load() < b.catchUpTo.Load() }
@@ -115,7 +128,7 @@ func (s *Server) CatchUp(ctx context.Context) int {
 			behind[c] = idle
 
 			keepsUp := waits && idle-before > now.Sub(lookedAt)*3/4
-			if keepsUp || !c.backlog.isCatchingUp() || isClosed(c.quit) {
+			if keepsUp || c.backlog.isSilent(now) || !c.backlog.isCatchingUp() || isClosed(c.quit) {
 				delete(behind, c)
 			}
 		}

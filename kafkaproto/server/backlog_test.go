@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -118,6 +119,49 @@ func TestCatchUpDoesNotWaitForASteadyClient(t *testing.T) {
 			t.Error("a client without a backlog counts as behind")
 		}
 	})
+}
+
+func TestCatchUpWaitsWithinAFrameOnlyWhileBytesArrive(t *testing.T) {
+	const size = 4 * smallFrame
+	for name, c := range map[string]struct {
+		pieces int
+		served int64
+	}{
+		"a slow client":      {pieces: 4, served: 2},
+		"a suspended client": {pieces: 2, served: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var served atomic.Int64
+				s := newServer(t, func(r *Request) {
+					served.Add(1)
+					r.Conn.SetOneWay(true)
+					r.NoReply()
+					r.Recycle()
+				}, Options{})
+				client := pipe(t, s)
+				client.send([]byte("record"))
+
+				var sending sync.WaitGroup
+				defer sending.Wait()
+				sending.Go(func() {
+					for _, piece := range slices.Collect(slices.Chunk(frame(make([]byte, size-4)), size/4))[:c.pieces] {
+						if _, err := client.Write(piece); err != nil {
+							t.Error(err)
+						}
+						time.Sleep(slowFrame / 2)
+					}
+				})
+				synctest.Wait()
+
+				ctx, cancel := context.WithTimeout(t.Context(), 3*slowFrame)
+				defer cancel()
+				if left := s.CatchUp(ctx); left > 0 || served.Load() != c.served {
+					t.Errorf("%d connections are behind after %d requests, want none after %d", left, served.Load(), c.served)
+				}
+			})
+		})
+	}
 }
 
 func TestShutdownWarnsOfUnreadRecords(t *testing.T) {
