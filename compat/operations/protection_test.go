@@ -99,7 +99,10 @@ func TestProtectedQueue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := emptySite(t, 3, protection+"=true", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
 		s.Sluice("queue create jobs")
-		s.Sluice("produce jobs", "first")
+		s.Sluice("config set group jobs share.filter=key='eu'")
+		s.Await("'eu'", "config get group jobs share.filter")
+		s.Sluice("produce jobs -k eu", "first")
+		s.keepsJobs()
 		s.Expect(5, "topic jobs.*"+protection, "queue delete jobs --force --yes")
 
 		s.Sluice("topic alter jobs -c " + protection + "=false")
@@ -107,7 +110,7 @@ func TestProtectedQueue(t *testing.T) {
 			_, err := s.Match(5, "topic dlq.jobs.*"+protection, "queue delete jobs --force --yes")
 			return err
 		})
-		s.Sluice("produce jobs", "second")
+		s.Sluice("produce jobs -k eu", "second")
 		s.Expect(0, "first", "consume jobs --share -g jobs -n 2")
 
 		s.Sluice("topic alter dlq.jobs -c " + protection + "=false")
@@ -117,7 +120,26 @@ func TestProtectedQueue(t *testing.T) {
 	})
 }
 
-// applyUnderProtection declares queues whose settings a protected topic or its group would reject after the creation.
+// keepsJobs tries the group settings that would delete the stored jobs of the protected queue.
+func (s *rig) keepsJobs() {
+	const refusal = "topic jobs is protected and holds records"
+	s.Expect(5, refusal, "config set group jobs share.filter=key='EU' --yes")
+	s.Expect(5, refusal, "config set group jobs errors.deadletterqueue.copy.record.enable=false --dry-run")
+	s.Sluice("config set group jobs share.auto.offset.reset=latest --dry-run")
+
+	r := s.Try("apply --yes -f -", `queues: [{name: jobs, group_config: {share.filter: "key = 'EU'"}}]`)
+	if r.Status != 5 || !strings.Contains(r.Stderr, refusal) {
+		s.T.Errorf("apply: %+v", r)
+	}
+
+	status, text, err := site.Request(http.MethodPatch, s.Brokers[0].HTTP()+"/api/v1/groups/jobs/config", `{"share.filter":"key = 'EU'"}`)
+	if err != nil || status != http.StatusForbidden || !strings.Contains(text, refusal) {
+		s.T.Errorf("the HTTP API: status %d, %v: %.300s", status, err, text)
+	}
+	s.Expect(0, "'eu'", "config get group jobs share.filter")
+}
+
+// applyUnderProtection declares queues whose settings a protected topic would reject after the creation.
 func (s *rig) applyUnderProtection() {
 	const file = `queues:
 - name: mail
@@ -140,7 +162,6 @@ func (s *rig) applyUnderProtection() {
 
 	applies(file)
 	s.Expect(0, "2592000000", "config get topic dlq.mail retention.ms")
-	s.Expect(5, "share.filter", "config set group mail share.filter=key='EU' --yes")
 
 	s.Sluice("topic alter dlq.mail -c " + protection + "=false")
 	s.Await("deleted", "topic delete dlq.mail --yes")

@@ -3,7 +3,6 @@ package schemas
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
@@ -75,13 +74,6 @@ func TestApplyAddsAFieldAndItsFiltersAtOnce(t *testing.T) {
 		both := declare(id+`,{"name":"note","type":"string","default":""}`, group, views)
 		s.Sluice(both)
 		s.Expect(0, `^\[\]`, both)
-
-		// A protected queue gets its filter before its topic exists, and must still not keep one that cannot work.
-		r := s.Try("apply -f -", `schemas: [{subject: safe-value, type: avro, schema: '{"type":"record","name":"Job","fields":[`+id+"]}'}]\n"+
-			"queues: [{name: safe, config: {confluent.value.schema.validation: true, sluice.deletion.protection: true}"+group+"}]")
-		if r.Status == 0 || !strings.Contains(r.Stderr, "cannot work") || strings.Contains(s.Sluice("config get group safe share.filter"), "note") {
-			t.Errorf("a filter on a missing field: %+v", r)
-		}
 	})
 }
 

@@ -43,8 +43,6 @@ func (e *execution) checkProtection(r AlterResource, record Record) error {
 		return e.checkProtectedTopic(r, change)
 	case brokerConfigRecord:
 		return e.checkProtectedDefaults(r, change)
-	case groupConfigRecord:
-		return e.checkProtectedGroup(r, change)
 	}
 	return nil
 }
@@ -130,32 +128,6 @@ func (e *execution) checkProtectedDefaults(r AlterResource, change brokerConfigR
 				return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is protected by %s, and would delete more with this "+
 					"default. Set %s on the topic first.", t.Name, config.ProtectionKey, name)
 			}
-		}
-	}
-	return nil
-}
-
-// checkProtectedGroup rejects settings under which a share group finishes more records unprocessed, if a protected topic
-// then deletes them.
-func (e *execution) checkProtectedGroup(r AlterResource, change groupConfigRecord) error {
-	old, next := e.layers.Group(e.image.GroupConfig(r.Name)).Share, e.layers.Group(change.Config).Share
-	next.ResetIsSet = false // A listed group starts at the first record in any case.
-	if !next.Skips(&old) {
-		return nil
-	}
-
-	rule := "group " + r.Name + " must keep a copy of each job that becomes a dead letter"
-	if next.Filter != "" && next.Filter != old.Filter {
-		rule = "group " + r.Name + " cannot get a new " + config.ShareFilterKey + ", under which the other jobs are deleted"
-	}
-
-	for t := range e.image.Topics() {
-		copied := r.Mirrored && e.image.Mirrored(t.Name) != nil // The source has these settings, and the copy follows its log start.
-		if t.Config[config.AckedGroupsKey] == "" || copied || !e.protects(t) {
-			continue
-		}
-		if slices.Contains(e.layers.Topic(t.Config).AckedGroups, r.Name) {
-			return protectedTopic(t.Name, rule)
 		}
 	}
 	return nil

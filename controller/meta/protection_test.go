@@ -215,37 +215,6 @@ func TestProtectionComparesWithTheBrokersRetention(t *testing.T) {
 	wantProtected(t, "back to the brokers' default", lastError(t, m, onTopic("retention.ms")), "retention.ms")
 }
 
-func TestGroupOfAProtectedQueueSkipsNoMore(t *testing.T) {
-	const (
-		queue   = "retention.policy=acked retention.acked.groups=jobs "
-		letters = config.DeadLetterTopicKey + "=dlq.t " + config.DeadLetterCopyKey + "=true"
-	)
-	for _, c := range []struct{ group, has, change, rejected string }{
-		{group: "jobs", change: "share.filter=key='a'", rejected: "share.filter"},
-		{group: "jobs", has: "share.filter=key='a'", change: "share.filter=key='b'", rejected: "share.filter"},
-		{group: "jobs", has: "share.filter=key='a'", change: "share.filter=key='a' share.order=key"},
-		{group: "jobs", has: "share.filter=key='a'", change: "share.filter"},
-		{group: "unlisted", change: "share.filter=key='a'"},
-		{group: "jobs", change: "share.auto.offset.reset=latest"},
-		{group: "jobs", has: letters, change: config.DeadLetterTopicKey, rejected: "dead letter"},
-		{group: "jobs", has: letters, change: config.DeadLetterCopyKey + "=false", rejected: "dead letter"},
-		{group: "jobs", has: letters, change: config.DeadLetterTopicKey + "=dlq.other"},
-	} {
-		what := fmt.Sprintf("%q with %q on %s", c.change, c.has, c.group)
-		onGroup := func(words string) AlterResource {
-			return AlterResource{Type: ResourceGroup, Name: c.group, Ops: opsOf(words)}
-		}
-
-		m := protectingMachine(t, feature.Level11, nil, queue)
-		checkErr(t, what+", before", lastError(t, m, onGroup(c.has), onTopic(protect)), "")
-		if c.rejected != "" {
-			wantProtected(t, what, lastError(t, m, onGroup(c.change)), c.rejected)
-			checkErr(t, what+", lift", lastError(t, m, onTopic(lift)), "")
-		}
-		checkErr(t, what, lastError(t, m, onGroup(c.change)), "")
-	}
-}
-
 // probe is a record in a log, as far as retention can tell.
 type probe struct {
 	age        time.Duration

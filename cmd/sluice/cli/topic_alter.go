@@ -120,9 +120,10 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 		return e.timed(func(ctx context.Context) error { return settings.Alter(ctx, c.service(), r, changes, dryRun) })
 	}
 	var lost, tiered []string
+	var refusal error
 	_ = e.timed(func(ctx context.Context) error { // The change may be what repairs the cluster, so it does not depend on the check.
 		report := loss.Estimate(ctx, c.service(), r, changes)
-		lost = report.Lost
+		lost, refusal = report.Lost, report.Refusal
 		if len(lost) == 0 || a.dryRun {
 			return nil
 		}
@@ -133,6 +134,10 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 		}
 		return nil
 	})
+	if refusal != nil {
+		return refusal
+	}
+
 	if len(lost) > 0 && !a.dryRun && !a.yes && e.interactive() {
 		if err := send(true); err != nil {
 			return err

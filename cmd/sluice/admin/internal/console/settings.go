@@ -138,6 +138,7 @@ func (s settingsPages) edit(r *request) (*dialog, error) {
 		rejected := settings.Alter(r.ctx, r.client, resource, changes, true)
 		if rejected == nil && !r.confirmed() {
 			report = loss.Estimate(r.ctx, r.client, resource, changes)
+			rejected = report.Refusal
 		}
 		c.warnOfRetention(r, resource, name, report.Tiered)
 		if name == config.AckedGroupsKey && !r.has("inherit") {

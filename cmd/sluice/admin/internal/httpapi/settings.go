@@ -57,6 +57,10 @@ func alterSettings(ctx context.Context, c *service.Client, r *Request) ([]string
 		}
 	}
 	report := loss.Estimate(ctx, c, resource, changes)
+	if report.Refusal != nil {
+		return nil, report.Refusal
+	}
+
 	r.Deletes = report.Lost
 	r.adviseUndo(ctx, c, objects.DeletedRecords, report.Tiered...)
 	return names, settings.Alter(ctx, c, resource, changes, r.dryRun)

@@ -27,6 +27,9 @@ type Report struct {
 	Lost []string
 	// Tiered names the affected topics that a restore can bring back.
 	Tiered []string
+	// Refusal is why the caller must not send the change: a share group would skip the stored jobs of a protected topic.
+	// The controller cannot check that, because it does not know whether a topic is empty.
+	Refusal error
 }
 
 // Of describes the stored records that a change can delete. It changes nothing.
@@ -46,6 +49,7 @@ func ofTopics(ctx context.Context, c *service.Client, r settings.Resource, ops [
 		return slices.ContainsFunc(ops, func(op kadm.AlterConfig) bool { return relevant(op.Name) })
 	}
 	var named []string // nil for all topics
+	var skipsJobs bool
 	var judge func(broker int32, s stack) []risk
 	kind, name, id := r.Parts()
 	switch {
@@ -60,9 +64,13 @@ func ofTopics(ctx context.Context, c *service.Client, r settings.Resource, ops [
 			return risks(s.inForce(), s.alterBroker(ops, id < 0).inForce())
 		}
 	case kind == kmsg.ConfigResourceTypeGroupConfig && touches(isShareKey):
-		if skips, err := groupSkips(ctx, c, r, ops); err != nil || !skips {
+		old, next, err := shareSettings(ctx, c, r, ops)
+		if err != nil || !next.Skips(old) { // By the same rule a broker demands Delete permission.
 			return Report{}, err
 		}
+
+		next.ResetIsSet = false // A listed group starts at the first record in any case.
+		skipsJobs = next.Skips(old)
 		judge = func(_ int32, s stack) []risk {
 			if !slices.Contains(s.inForce().AckedGroups, name) {
 				return nil
@@ -80,7 +88,7 @@ func ofTopics(ctx context.Context, c *service.Client, r settings.Resource, ops [
 	if err != nil {
 		return Report{}, err
 	}
-	return stored(ctx, c, judgeAll(byBroker, judge), name)
+	return stored(ctx, c, judgeAll(byBroker, judge), name, skipsJobs)
 }
 
 // Estimate is Of for a change that a user has named explicitly. That change may be what repairs the cluster, so the check
@@ -140,11 +148,11 @@ func isShareKey(name string) bool {
 	return strings.HasPrefix(name, "share.") || strings.HasPrefix(name, "errors.deadletterqueue.")
 }
 
-// groupSkips applies the rule by which a broker demands Delete permission for a group's settings. None of those has a broker default.
-func groupSkips(ctx context.Context, c *service.Client, group settings.Resource, ops []kadm.AlterConfig) (bool, error) {
+// shareSettings returns a group's settings before and after the operations. None that can skip a record has a broker default.
+func shareSettings(ctx context.Context, c *service.Client, group settings.Resource, ops []kadm.AlterConfig) (before, after *config.ShareSettings, err error) {
 	all, err := settings.Describe(ctx, c, group)
 	if err != nil {
-		return false, err
+		return nil, nil, err
 	}
 	old := make(map[string]string)
 	for _, s := range all {
@@ -154,7 +162,7 @@ func groupSkips(ctx context.Context, c *service.Client, group settings.Resource,
 	}
 	next := altered(old, ops, config.CanonicalGroup, func(name string) string { return old[name] })
 	layers := config.NewLayers(nil, nil, nil)
-	return layers.Group(next).Share.Skips(&layers.Group(old).Share), nil
+	return new(layers.Group(old).Share), new(layers.Group(next).Share), nil
 }
 
 // stacks holds one broker's values by topic. A stack is nil if the client may not describe the topic's settings.

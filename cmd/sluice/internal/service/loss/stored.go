@@ -16,7 +16,7 @@ import (
 const maxListed = 20
 
 // stored describes the risks that stored records are exposed to. A partition whose contents are unknown counts as exposed.
-func stored(ctx context.Context, c *service.Client, byTopic map[string][]risk, group string) (report Report, err error) {
+func stored(ctx context.Context, c *service.Client, byTopic map[string][]risk, group string, skipsJobs bool) (report Report, err error) {
 	details, err := topics.Describe(ctx, c, slices.Sorted(maps.Keys(byTopic)), topics.Include{Storage: true})
 	if err != nil {
 		return report, err
@@ -35,6 +35,9 @@ func stored(ctx context.Context, c *service.Client, byTopic map[string][]risk, g
 		}
 		if len(report.Lost) > before && d.Tiered() {
 			report.Tiered = append(report.Tiered, d.Name)
+		}
+		if skipsJobs && report.Refusal == nil {
+			report.Refusal = d.CheckSkipping(group)
 		}
 	}
 	if more := len(report.Lost) - maxListed; more > 0 {

@@ -126,7 +126,7 @@ func (p *planner) alter(ctx context.Context, c *service.Client, at place, r sett
 		return at.wrap(err)
 	}
 	report, err := loss.Of(ctx, c, r, ops)
-	if err != nil {
+	if err = cmp.Or(err, report.Refusal); err != nil {
 		return at.wrap(err)
 	}
 	lost := report.Lost
@@ -181,20 +181,13 @@ func (p *planner) updateQueue(ctx context.Context, c *service.Client, q queue, s
 		p.addRepeatable(t.at, changes, finishQueue(t.Name, letters))
 	}
 
-	steps := []func() error{
-		func() error { return p.updateTopic(ctx, c, "queue", current, t) },
-		func() error {
-			changes, ops := base.differences("group_config.", state.Group, q.GroupConfig)
-			return p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops)
-		},
+	if err := p.updateTopic(ctx, c, "queue", current, t); err != nil {
+		return err
 	}
-	if t.Config[config.ProtectionKey] == "true" && state.Topic[config.ProtectionKey] != "true" { // It would reject the group's new filter.
-		slices.Reverse(steps)
-	}
-	for _, plan := range steps {
-		if err := plan(); err != nil {
-			return err
-		}
+
+	changes, ops := base.differences("group_config.", state.Group, q.GroupConfig)
+	if err := p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops); err != nil {
+		return err
 	}
 	return p.alter(ctx, c, t.at, settings.Topic(state.DeadLetterTopic), letterChanges, letterOps)
 }

@@ -71,7 +71,7 @@ type Spec struct {
 	MaxDeliveries         int
 	// MaxHeld limits the jobs of one consumer. 0 selects 1, and -1 no limit.
 	MaxHeld int
-	// Group overrides the group settings that the other fields determine. Only a protected queue is created with its other keys.
+	// Group overrides the group settings that the other fields determine. Other keys are ignored.
 	Group map[string]string
 	// Retention overrides retention.policy and retention.acked.groups, which Topic cannot set.
 	Retention map[string]string
@@ -144,7 +144,6 @@ type creation struct {
 	parts
 	spec                   Spec
 	wanted                 map[string]string
-	protected              bool // the queue's topic is protected, or will be
 	topicSpec, lettersSpec topics.Spec
 	leftLetters            *int64 // the pending dead letters of an earlier queue; nil if unknown
 	result                 Created
@@ -248,8 +247,7 @@ func (cr *creation) conflict() error {
 		return fmt.Errorf("topic %s has %s from an earlier queue; redrive them, or delete the queue", cr.lettersName, cr.letters.Contents())
 	}
 	for _, key := range slices.Sorted(maps.Keys(cr.settings)) {
-		_, declared := cr.spec.Group[key]
-		if !cr.ownsSettings() || (!declared && !slices.Contains(managedKeys, key)) {
+		if !cr.ownsSettings() || !slices.Contains(managedKeys, key) {
 			return fmt.Errorf("group %q already has the setting %s; remove it first", cr.name, key)
 		}
 	}
@@ -284,16 +282,8 @@ func (cr *creation) difference() error {
 	return fmt.Errorf("it already exists with other settings: %s", strings.Join(all, "; "))
 }
 
-// changes returns the group's settings. A protected queue needs all of them first, because it rejects a later filter.
 func (cr *creation) changes() (all []kadm.AlterConfig) {
-	keys := slices.Clone(managedKeys)
-	for _, key := range slices.Sorted(maps.Keys(cr.spec.Group)) {
-		if cr.protected && !slices.Contains(keys, key) {
-			keys = append(keys, key)
-		}
-	}
-
-	for _, key := range keys {
+	for _, key := range managedKeys {
 		if value, ok := cr.wanted[key]; ok {
 			all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
 		} else if _, set := cr.settings[key]; set {
@@ -309,7 +299,6 @@ func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 	maxBytes, tiered := cr.topicSpec.Config[maxBytesKey], cr.topicSpec.Config[config.RemoteEnableKey]
 	if cr.topic != nil {
 		tiered = settingOf(cr.topic, config.RemoteEnableKey)
-		cr.protected = cr.topic.Protected()
 		cr.result.Partitions, cr.result.Replicas, maxBytes = cr.topic.Partitions, cr.topic.Replicas, settingOf(cr.topic, maxBytesKey)
 	} else {
 		planned, err := planTopic(ctx, c, cr.topicSpec)
@@ -319,8 +308,6 @@ func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 		cr.result.Partitions, cr.result.Replicas = planned.Partitions, planned.Replicas
 		effective := planned.Response.Configs[maxBytesKey]
 		maxBytes = cmp.Or(effective.MaybeValue(), maxBytes)
-		protection := planned.Response.Configs[config.ProtectionKey]
-		cr.protected = protection.MaybeValue() == "true"
 		if err := settings.Alter(ctx, c, settings.Group(cr.name), cr.changes(), true); err != nil {
 			if errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), lockKey+" must be in the range") {
 				return fmt.Errorf("%w%s", err, c.Style.Advice(service.LockTooLong, cr.wanted[lockKey]))
@@ -371,30 +358,7 @@ func (cr *creation) apply(ctx context.Context, c *service.Client) error {
 			return err
 		}
 	}
-	if err := startGroup(ctx, c, cr.name, groupadmin.Share, cr.name, cr.result.Partitions); err != nil {
-		return err
-	}
-	return cr.checkFilter(ctx, c)
-}
-
-// checkFilter lets a broker compare the filter of a protected queue with the schemas of its topic, which did not exist when the
-// filter was set. It removes a filter that cannot work.
-func (cr *creation) checkFilter(ctx context.Context, c *service.Client) error {
-	filter := cr.spec.Group[config.ShareFilterKey]
-	if !cr.protected || filter == "" {
-		return nil
-	}
-
-	// A broker checks only a changed filter, and does so before the controller rejects it for the protection.
-	group := settings.Group(cr.name)
-	err := settings.Alter(ctx, c, group, []kadm.AlterConfig{{Name: config.ShareFilterKey, Value: new("(" + filter + ")")}}, true)
-	switch {
-	case errors.Is(err, kerr.PolicyViolation):
-		return nil
-	case errors.Is(err, kerr.InvalidConfig):
-		return errors.Join(err, settings.Alter(ctx, c, group, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: config.ShareFilterKey}}, false))
-	}
-	return err
+	return startGroup(ctx, c, cr.name, groupadmin.Share, cr.name, cr.result.Partitions)
 }
 
 // createLetters creates the dead-letter topic, or adapts that of an earlier attempt to a new queue.

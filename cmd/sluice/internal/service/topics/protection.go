@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -11,8 +12,15 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 )
 
-// Protected reports whether the topic has sluice.deletion.protection=true, as its own setting or as the default.
-func (d *Detail) Protected() bool { return d.protected }
+// CheckSkipping fails if the topic is protected and holds records, which new settings of its acked group would skip.
+func (d *Detail) CheckSkipping(group string) error {
+	holdsRecords := slices.ContainsFunc(d.PartitionList, func(p Partition) bool { return p.Start >= 0 && p.End > p.Start })
+	if !d.protected || !holdsRecords {
+		return nil
+	}
+	return service.Codef(service.Denied, kerr.PolicyViolation, "topic %s is protected and holds records, so group %q cannot get a new %s or "+
+		"stop copying dead letters; first set %s=false on the topic", d.Name, group, config.ShareFilterKey, config.ProtectionKey)
+}
 
 // requireUnprotected fails for a protected topic. The action is a past participle, such as "deleted".
 //
