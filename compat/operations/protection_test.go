@@ -117,6 +117,7 @@ func TestProtectedQueue(t *testing.T) {
 		s.Await("deleted", "queue delete jobs --force --yes")
 
 		s.applyUnderProtection()
+		s.protectOneQueue()
 	})
 }
 
@@ -166,19 +167,17 @@ func (s *rig) applyUnderProtection() {
 	s.Sluice("topic alter dlq.mail -c " + protection + "=false")
 	s.Await("deleted", "topic delete dlq.mail --yes")
 	applies(file)
+}
 
-	own := func(queue, want string) {
-		s.T.Helper()
-		s.Await(want+` +topic`, "config get topic dlq."+queue+" "+protection)
-	}
-	applies(`queues: [{name: open, config: {` + protection + `: false}}]`)
-	own("open", "false")
-	applies(`queues: [{name: open, config: {` + protection + `: true}, group_config: {share.filter: "key = 'eu'"}}]`)
-	own("open", "true")
-	s.Sluice("queue alter open -c " + protection + "=false")
-	own("open", "false")
+// protectOneQueue ends the default, and protects a queue through its topic alone.
+func (s *rig) protectOneQueue() {
+	s.Sluice("config set broker " + protection + "=false")
 	s.Sluice("queue create own -c " + protection + "=true")
-	own("own", "true")
+	s.Sluice("topic alter dlq.own -c retention.ms=2592000000")
+	s.Expect(5, "dead-letter topic dlq.own cannot be deleted", "topic delete dlq.own --yes")
+
+	s.Sluice("topic alter own -c " + protection + "=false")
+	s.Await("deleted", "queue delete own --yes")
 }
 
 // The controller enforces the protection that the broker describes, although its own file lacks the default.

@@ -45,6 +45,8 @@ func (e *execution) deleteTopics(c DeleteTopics) Result {
 			row.Err = e.image.checkNotSeeding(t)
 		case e.protects(t):
 			row.Err = protectedTopic(t.Name, "it cannot be deleted")
+		case e.protectingQueue(t) != "":
+			row.Err = protectedTopic(e.protectingQueue(t), "its dead-letter topic "+t.Name+" cannot be deleted")
 		default:
 			row.Name, row.ID = t.Name, t.ID
 			e.remove(t)

@@ -27,6 +27,24 @@ func (i *Image) Protects(static *config.Static, overrides map[string]string) boo
 // make use of that.
 func (e *execution) protects(t *Topic) bool { return e.image.Protects(e.env.Static, t.Config) }
 
+// protectingQueue returns the protected queue whose dead letters a topic holds, or "". The topic's own setting takes precedence.
+// It is derived, and not copied, so that it ends with the queue's protection.
+func (e *execution) protectingQueue(letters *Topic) string {
+	if _, own := letters.Config[config.ProtectionKey]; own || !e.layers.Topic(letters.Config).DeadLetters {
+		return ""
+	}
+
+	for t := range e.image.Topics() {
+		if e.image.GroupConfig(t.Name)[config.DeadLetterTopicKey] != letters.Name || !e.protects(t) {
+			continue
+		}
+		if slices.Contains(e.layers.Topic(t.Config).AckedGroups, t.Name) {
+			return t.Name
+		}
+	}
+	return ""
+}
+
 func protectedTopic(name, rule string) error {
 	return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is protected by %s, so %s. To lift the protection, run "+
 		"`sluice topic alter %[1]s -c %[2]s=false`.", name, config.ProtectionKey, rule)

@@ -215,6 +215,35 @@ func TestProtectionComparesWithTheBrokersRetention(t *testing.T) {
 	wantProtected(t, "back to the brokers' default", lastError(t, m, onTopic("retention.ms")), "retention.ms")
 }
 
+func TestDeadLettersFollowTheProtectionOfTheirQueue(t *testing.T) {
+	const queue = "retention.policy=acked retention.acked.groups=t "
+	for _, c := range []struct{ queue, letters, change, protector string }{
+		{queue: queue},
+		{queue: queue + protect, protector: "t"},
+		{queue: queue, change: protect, protector: "t"},
+		{queue: queue + protect, change: lift},
+		{queue: queue + protect, letters: lift},
+		{queue: queue + protect, letters: protect, change: lift, protector: "dlq.t"},
+		{queue: protect},
+	} {
+		what := fmt.Sprintf("%+v", c)
+		m := protectingMachine(t, feature.Level11, nil, c.queue)
+		createWith(t, m, "dlq.t", "errors.deadletterqueue.group.enable=true "+c.letters)
+		createWith(t, m, "dlq.other", "errors.deadletterqueue.group.enable=true")
+		group := AlterResource{Type: ResourceGroup, Name: "t", Ops: opsOf(config.DeadLetterTopicKey + "=dlq.t")}
+		checkErr(t, what+", group", lastError(t, m, group), "")
+		checkErr(t, what+", change", lastError(t, m, onTopic(c.change)), "")
+		checkErr(t, what+", another topic", deletionError(t, m, TopicRef{Name: "dlq.other"}), "")
+
+		err := deletionError(t, m, TopicRef{Name: "dlq.t"})
+		if c.protector == "" {
+			checkErr(t, what, err, "")
+		} else {
+			wantProtected(t, what, err, "topic alter "+c.protector+" ")
+		}
+	}
+}
+
 // probe is a record in a log, as far as retention can tell.
 type probe struct {
 	age        time.Duration

@@ -168,7 +168,7 @@ func (p *planner) updateQueue(ctx context.Context, c *service.Client, q queue, s
 	t := q.Topic
 	base, current := Change{Action: update, Kind: "queue", Name: t.Name}, *p.existing[t.Name]
 	current.Config = state.Topic
-	letters := state.WithLetterProtection(state.WithLetterLimit(q.DeadLetterConfig, t.Config), t.Config)
+	letters := state.WithLetterLimit(q.DeadLetterConfig, t.Config)
 	letterChanges, letterOps := base.differences("dead_letter_config.", state.DeadLetters, letters)
 
 	if state.Incomplete {

@@ -104,7 +104,7 @@ func (p *parts) steps(ctx context.Context, c *service.Client, spec Spec, given f
 		topic[keepKey], err = millis(*spec.KeepFinished)
 	}
 	topic = WithoutZeroKeep(ctx, c, topic)
-	for _, key := range []string{keepKey, config.RemoteEnableKey, config.ProtectionKey} {
+	for _, key := range []string{keepKey, config.RemoteEnableKey} {
 		if value, set := topic[key]; set {
 			letters[key] = value
 		}

@@ -46,20 +46,6 @@ func (s State) WithLetterLimit(letters, topic map[string]string) map[string]stri
 	return all
 }
 
-// WithLetterProtection returns the settings for the dead-letter topic with the protection that the new settings of the queue's
-// topic pass on: a changed value, or true if the dead-letter topic has none. The given settings take precedence.
-func (s State) WithLetterProtection(letters, topic map[string]string) map[string]string {
-	all := map[string]string{}
-	wanted, current := topic[config.ProtectionKey], s.Topic[config.ProtectionKey]
-	_, own := s.DeadLetters[config.ProtectionKey]
-	if (wanted != "" && wanted != current) || (wanted == "true" && !own) {
-		all[config.ProtectionKey] = wanted
-	}
-
-	maps.Copy(all, letters)
-	return all
-}
-
 // Spec describes a new queue. Its topic and its share group have the same name. A zero field selects the broker's default.
 type Spec struct {
 	Topic       topics.Spec
@@ -321,10 +307,8 @@ func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 	if tiered != "" { // a restore that brings back the queue must bring back its dead letters
 		cr.lettersSpec.Config[config.RemoteEnableKey] = tiered
 	}
-	for _, key := range []string{keepKey, config.ProtectionKey} {
-		if value := cmp.Or(cr.topicSpec.Config[key], overrides(cr.topic)[key]); value != "" {
-			cr.lettersSpec.Config[key] = value
-		}
+	if keep := cmp.Or(cr.topicSpec.Config[keepKey], overrides(cr.topic)[keepKey]); keep != "" {
+		cr.lettersSpec.Config[keepKey] = keep
 	}
 	maps.Copy(cr.lettersSpec.Config, cr.spec.Letters)
 	if cr.letters != nil {
@@ -377,10 +361,10 @@ func (cr *creation) createLetters(ctx context.Context, c *service.Client) (err e
 }
 
 // adaptLetters gives an existing dead-letter topic the settings of a new queue. It uses one request, because a protection among
-// them would reject a later one. It does not end the tiering or the protection of what the topic holds, unless the Spec says so.
+// them would reject a later one. It does not end the tiering of what the topic holds, unless the Spec says so.
 func (cr *creation) adaptLetters(ctx context.Context, c *service.Client, dryRun bool) error {
 	values := make(map[string]string)
-	for _, key := range []string{maxBytesKey, keepKey, config.RemoteEnableKey, config.ProtectionKey} {
+	for _, key := range []string{maxBytesKey, keepKey, config.RemoteEnableKey} {
 		value := cr.lettersSpec.Config[key]
 		if value != "" && !strings.EqualFold(value, "false") {
 			values[key] = value

@@ -8,7 +8,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
-	"github.com/sluicelog/sluice/controller/config"
 )
 
 // State holds the settings that the parts of a queue override.
@@ -60,7 +59,6 @@ func (s State) WithoutDefaults(name string) State {
 	group, _ := Spec{}.groupSettings(s.DeadLetterTopic) // The zero Spec is valid.
 	letters := lettersSpec(s.DeadLetterTopic, -1).Config
 	letters[keepKey] = cmp.Or(s.Topic[keepKey], defaultKeepMs)
-	letters[config.ProtectionKey] = s.Topic[config.ProtectionKey]
 	s.Topic = without(s.Topic, map[string]string{policyKey: "acked", groupsKey: name, keepKey: defaultKeepMs})
 	s.Group, s.DeadLetters = without(s.Group, group), without(s.DeadLetters, letters)
 	return s
