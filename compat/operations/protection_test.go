@@ -137,7 +137,7 @@ func (s *rig) keepsJobs() {
 	if err != nil || status != http.StatusForbidden || !strings.Contains(text, refusal) {
 		s.T.Errorf("the HTTP API: status %d, %v: %.300s", status, err, text)
 	}
-	s.Expect(0, "'eu'", "config get group jobs share.filter")
+	s.Await("'eu'", "config get group jobs share.filter")
 }
 
 // applyUnderProtection declares queues whose settings a protected topic would reject after the creation.
