@@ -187,6 +187,9 @@ func (h *HeavyWriters) Name(now time.Duration, s *Slowdown) {
 			s.Topics = append(s.Topics, f.topic)
 		}
 	}
+
+	// A full tally may lack a client's flows, and then nobody can tell who may see that client.
+	s.Clients = slices.DeleteFunc(s.Clients, func(c HeavyClient) bool { return s.mainTopics[c] == "" })
 }
 
 func (h *HeavyWriters) expire(now time.Duration) {

@@ -45,6 +45,21 @@ func TestWritersOfHiddenTopicsAreRemoved(t *testing.T) {
 	}
 }
 
+func TestWriterOfUnknownTopicIsNotNamed(t *testing.T) {
+	var h HeavyWriters
+	for i := range maxHeavyKeys {
+		h.Add(0, HeavyClient{ClientID: "shop"}, fmt.Sprint("orders-", i), 1)
+	}
+	h.Add(0, HeavyClient{ClientID: "payroll"}, "salaries", 2*maxHeavyKeys)
+
+	var s Slowdown
+	h.Name(0, &s)
+	s.Restrict(func(topic string) bool { return topic != "salaries" })
+	if !slices.Equal(s.Clients, []HeavyClient{{ClientID: "shop"}}) {
+		t.Errorf("a user who may not describe salaries sees %+v", s.Clients)
+	}
+}
+
 func TestHeavyWriters(t *testing.T) {
 	var h HeavyWriters
 	h.Add(0, HeavyClient{ClientID: "bulk"}, "backfill", 100<<20)
