@@ -175,6 +175,7 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 		r.Expect(3, "no backup has a topic local", "topic restore local --as copy --yes")
 		r.Expect(4, "lacks remote.storage.enable", "topic restore local --as copy --yes --backup "+before)
 		r.Expect(2, "", "topic restore trimmed --as a/b --yes")
+		r.Expect(2, "needs --as with another name", "topic restore trimmed --as trimmed --no-positions --yes")
 		r.Expect(4, "reserved", "topic restore trimmed --as __consumer_offsets --yes --backup "+before)
 		choices := site.JSON[restore.Report](r.Site, "topic restore trimmed --dry-run").Choices
 		if len(choices) != 2 || choices[0].Offsets != 10 || choices[1].Offsets != 110 || choices[1].State != restore.Intact {

@@ -67,8 +67,8 @@ See "sluice docs backup-and-migration/backup".`,
 			return usagef("--backup is empty: use a number from --dry-run, or a time")
 		case o.req.As == "" && f.Changed("as"):
 			return usagef("--as is empty: give the name of the new topic")
-		case o.req.NoPositions && o.req.As == "":
-			return usagef("--no-positions needs --as, because the topic's own consumers would skip or repeat its records")
+		case o.req.NoPositions && cmp.Or(o.req.As, args[0]) == args[0]:
+			return usagef("--no-positions needs --as with another name, because the topic's own consumers would skip or repeat its records")
 		case o.cancel && (o.dryRun || o.req.AcceptLoss || o.req.NoPositions || o.backup != ""):
 			return usagef("--cancel cannot be combined with --dry-run, --accept-loss, --no-positions or --backup")
 		}
