@@ -193,7 +193,10 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if isTerminal(e.stdin) {
 		e.say("reading records from the terminal; press Ctrl-D to finish")
 	}
-	p := &producing{e: e, form: o.form, failed: make(chan struct{}), progress: &progress{}, unbatched: waiting, rejections: &c.dialer.rejections}
+	p := &producing{
+		e: e, form: o.form, failed: make(chan struct{}), progress: &progress{}, unbatched: waiting, rejections: &c.dialer.rejections,
+		unacked: newByteBudget(maxUnackedBytes),
+	}
 	if !isTerminal(e.stdin) {
 		p.progress = e.startProgress("producing", "record", o.form == formLines)
 	}
@@ -233,6 +236,7 @@ type producing struct {
 	failed    chan struct{} // closed at the first error
 	progress  *progress
 	unbatched *unbatched
+	unacked   byteBudget
 
 	rejections *records.Rejections
 
@@ -253,44 +257,32 @@ type sentRow struct {
 	Time      int64  `json:"timestamp_ms"`
 }
 
-// run reads and sends until the input ends, a record fails, or the user interrupts. The reader is a
-// goroutine of its own, since nothing else can leave a read of a terminal; it goes with the process.
+// run reads and sends until the input ends, a record fails, or the user interrupts.
 func (p *producing) run(c *client, next func() (*kgo.Record, error)) error {
-	type read struct {
-		r   *kgo.Record
-		err error
-	}
-	reads := make(chan read, 256)
-	go func() {
-		for {
-			r, err := next()
-			select {
-			case reads <- read{r, err}:
-			case <-p.failed:
-				return
-			case <-p.e.ctx.Done():
-				return
-			}
-			if err != nil {
-				return
-			}
-		}
-	}()
+	ctx, cancel := context.WithCancel(p.e.ctx)
+	defer cancel()
+	input := readAhead(ctx, func() (lineRecord, error) {
+		r, err := next()
+		return lineRecord{record: r}, err
+	})
+
 	sending := p.e.ctx
 	if p.e.records.Parse != nil { // Ctrl-C is the usual end of Kafka's console producer, which then sends what it holds.
 		sending = context.WithoutCancel(sending)
 	}
 	for {
 		select {
-		case got := <-reads:
-			switch {
+		case got := <-input.reads:
+			switch got = input.taken(got); {
 			case errors.Is(got.err, io.EOF):
 				return nil
 			case got.err != nil:
 				return failf(exitFailed, "read the input: %w", got.err)
+			case !p.awaitSpace(got.record):
+				return p.e.ctx.Err()
 			}
 			p.unbatched.count.Add(1)
-			c.Produce(sending, got.r, p.acked)
+			c.Produce(sending, got.record, p.acked)
 		case <-p.failed:
 			return nil
 		case <-p.e.ctx.Done():
@@ -299,8 +291,36 @@ func (p *producing) run(c *client, next func() (*kgo.Record, error)) error {
 	}
 }
 
+// awaitSpace reports whether the client's buffer has space for a record, and fails the record at the timeout. The client's
+// own limit would block forever, because the client cannot fail a batch whose request has had no response.
+func (p *producing) awaitSpace(r *kgo.Record) bool {
+	if p.unacked.tryAcquire(r) {
+		return true
+	}
+
+	ctx, cancel := context.WithTimeout(p.e.ctx, p.e.timeout)
+	defer cancel()
+	err := p.unacked.acquire(ctx, r)
+	if err != nil && p.e.ctx.Err() == nil {
+		p.settle(r, kgo.ErrRecordTimeout)
+	}
+
+	select {
+	case <-p.failed: // The record would follow a gap.
+		return false
+	default:
+		return err == nil
+	}
+}
+
 // acked takes the broker's answer for one record.
 func (p *producing) acked(r *kgo.Record, err error) {
+	p.settle(r, err)
+	p.unacked.release(r)
+}
+
+// settle counts a record as sent, or keeps the first error.
+func (p *producing) settle(r *kgo.Record, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {

@@ -105,7 +105,7 @@ func (s *roundSender) run(in *jsonInput) error {
 
 	ctx, cancel := context.WithCancel(s.e.ctx)
 	defer cancel()
-	rounds := roundReader{reads: readAhead(ctx, in.reader()), linger: in.o.linger, maxBytes: int(in.o.maxBytes)}
+	rounds := roundReader{input: readAhead(ctx, in.reader()), linger: in.o.linger, maxBytes: int(in.o.maxBytes)}
 
 	var round []*delivery
 	var reached int64 // the last line of the last round
@@ -161,34 +161,9 @@ func (s *roundSender) advice(round []*delivery, reached int64, selected lineSet)
 	return fmt.Errorf("stored %s; %s %s", count(stored, "record"), again, missing)
 }
 
-// lineRead is a record, or the error that ends the input.
-type lineRead struct {
-	lineRecord
-	err error
-}
-
-// readAhead reads in a goroutine, since nothing else can leave a read of a terminal or a pipe. It goes with the process.
-func readAhead(ctx context.Context, next func() (lineRecord, error)) <-chan lineRead {
-	reads := make(chan lineRead, 1024)
-	go func() {
-		for {
-			record, err := next()
-			select {
-			case reads <- lineRead{record, err}:
-			case <-ctx.Done():
-				return
-			}
-			if err != nil {
-				return
-			}
-		}
-	}()
-	return reads
-}
-
 // roundReader divides the input into rounds.
 type roundReader struct {
-	reads    <-chan lineRead
+	input    readQueue
 	linger   time.Duration
 	maxBytes int
 	// carried is the first record of the next round, if it did not fit into the last one.
@@ -234,13 +209,13 @@ func (r *roundReader) next(ctx context.Context) (round []*delivery, err error) {
 
 // receive prefers a record that has been read to the end of the linger time.
 func (r *roundReader) receive(ctx context.Context, lingered <-chan time.Time) (read lineRead, ok bool) {
-	if len(r.reads) > 0 {
-		return <-r.reads, true
+	if len(r.input.reads) > 0 {
+		return r.input.taken(<-r.input.reads), true
 	}
 
 	select {
-	case read = <-r.reads:
-		return read, true
+	case read = <-r.input.reads:
+		return r.input.taken(read), true
 	case <-lingered:
 	case <-ctx.Done():
 	}
