@@ -33,7 +33,7 @@ type consumeFlags struct {
 	offsets   offsets.Range
 	placed    bool // -o named an offset
 	discovery topicDiscovery
-	// commitStart is true for Kafka's console consumer.
+	// commitStart is true for Kafka's console consumer, and for a start at the end.
 	commitStart bool
 	// keep tells which records are printed and counted; nil: all.
 	keep func(*kgo.Record) bool
@@ -70,7 +70,7 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
 			if err := o.check(e); err != nil {
 				return err
 			}
-			o.commitStart = e.records.Format != nil
+			o.commitStart = e.records.Format != nil || o.offsets.From.Whence == offsets.FromEnd
 			if o.regex {
 				return e.consumeMatching(&o, args)
 			}

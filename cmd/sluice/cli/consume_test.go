@@ -76,6 +76,26 @@ func TestConsumeGroupFromEnd(t *testing.T) {
 	})
 }
 
+// A run that starts at the end must not skip the records that a quiet partition has received since the last run.
+func TestConsumeGroupCommitsItsStartAtTheEnd(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", words("topic create orders -p 2")...)
+		f.ok("old\n", words("produce orders -p 1")...)
+		f.ok("", words("group seek g --to start -t orders")...)
+		f.ok("", words("topic create payments -p 2")...)
+		f.ok("old\n", words("produce payments -p 0")...)
+
+		if out := f.ok("", words("consume orders payments -g g -o end -n 1")...); out != "old\n" {
+			t.Fatalf("the first run printed %q", out)
+		}
+		f.ok("new\n", words("produce payments -p 0")...)
+		if out := f.ok("", words("consume orders payments -g g -o end -e")...); out != "new\n" {
+			t.Errorf("the second run printed %q", out)
+		}
+	})
+}
+
 // TestConsumeCompactedEnd ends a bounded read though the last record of the range is gone.
 func TestConsumeCompactedEnd(t *testing.T) {
 	isolated(t, func(t *testing.T) {
