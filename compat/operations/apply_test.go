@@ -34,18 +34,22 @@ quotas: [{user: shop, producer_byte_rate: 1MiB}]
 func TestRestartWithUnappliedResources(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "cluster.yaml")
-		site.Must(t, os.WriteFile(file, []byte("queues: [{name: jobs, replicas: 3}, {name: mail, replicas: 3}]"), 0o600))
+		site.Must(t, os.WriteFile(file, []byte("queues: [{name: jobs, replicas: 3}, {name: mail, replicas: 3}, "+
+			"{name: safe, replicas: 3, config: {"+protection+": true}}]"), 0o600))
 		s := &rig{site.Start(t, 3, "sluice.apply.file="+file, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")}
 		for _, b := range s.Brokers {
 			site.AwaitOutput(t, b, "applied the declared resources")
 		}
 		s.Sluice("produce jobs", site.Numbers(0, 10)...)
+		s.Sluice("produce safe", "job")
 		s.Sluice("topic create dlq.all -c errors.deadletterqueue.group.enable=true")
 		s.Sluice("config set group mail errors.deadletterqueue.topic.name=dlq.all")
-		s.Must(os.WriteFile(file, []byte("topics: [{name: later}]\nqueues: [{name: jobs, group_config: {share.filter: key = 'a'}}, {name: mail}]"), 0o600))
+		s.Must(os.WriteFile(file, []byte("topics: [{name: later}]\nqueues: [{name: jobs, group_config: {share.filter: key = 'a'}}, {name: mail}, "+
+			"{name: safe, group_config: {share.filter: key = 'a'}}]"), 0o600))
 		s.Stop(1)
 		s.Start(1)
 		s.reports("not applied: jobs: ", "group jobs then skips", "not applied: mail: ")
+		s.reports("not applied: safe: ", "group safe then skips") // It awaits a confirmation too, and not an empty queue.
 		s.Responds(s.Brokers[0].HTTP(), "/readyz?verbose", http.StatusOK, "group jobs then skips")
 		s.Await(`later`, "topic list")
 		s.countsRecords("jobs", 10)

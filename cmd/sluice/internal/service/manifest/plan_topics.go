@@ -126,13 +126,17 @@ func (p *planner) alter(ctx context.Context, c *service.Client, at place, r sett
 		return at.wrap(err)
 	}
 	report, err := loss.Of(ctx, c, r, ops)
-	if err = cmp.Or(err, report.Refusal); err != nil {
+	if err != nil {
 		return at.wrap(err)
 	}
 	lost := report.Lost
-	if len(lost) > 0 && p.cluster.Unattended {
+	if len(lost) > 0 && p.cluster.Unattended { // Unlike a refusal, this also holds once the topic is empty.
 		return unconfirmedError{at.conflict("the settings would delete %s; correct the file, or confirm with sluice apply", strings.Join(lost, ", and "))}
 	}
+	if report.Refusal != nil {
+		return at.wrap(report.Refusal)
+	}
+
 	p.Losses = append(p.Losses, lost...)
 	p.Tiered = append(p.Tiered, report.Tiered...)
 	p.addStep(changes, plannedStep{
