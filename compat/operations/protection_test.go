@@ -174,10 +174,38 @@ func (s *rig) protectOneQueue() {
 	s.Sluice("config set broker " + protection + "=false")
 	s.Sluice("queue create own -c " + protection + "=true")
 	s.Sluice("topic alter dlq.own -c retention.ms=2592000000")
-	s.Expect(5, "dead-letter topic dlq.own cannot be deleted", "topic delete dlq.own --yes")
+	s.keepsDeadLetters()
+
+	s.Sluice("topic alter dlq.own -c " + protection + "=false")
+	s.Await("dlq.own", "topic delete dlq.own --dry-run")
+	s.Sluice("topic alter dlq.own --unset " + protection)
 
 	s.Sluice("topic alter own -c " + protection + "=false")
 	s.Await("deleted", "queue delete own --yes")
+}
+
+// keepsDeadLetters requires each preview to agree with the controller, which does not delete the dead letters of the queue own.
+func (s *rig) keepsDeadLetters() {
+	const refusal = "letter topic dlq.own cannot be deleted" // The console capitalizes the first word.
+	deleted, _ := kadm.NewClient(s.Connect()).DeleteTopic(s.T.Context(), "dlq.own")
+	if !errors.Is(deleted.Err, kerr.PolicyViolation) || !strings.Contains(deleted.ErrMessage, refusal) {
+		s.T.Fatalf("DeleteTopics: %+v", deleted)
+	}
+
+	s.Await("dead letters of the protected queue own", "topic describe dlq.own")
+	s.Eventually(func() error { // Brokers apply a setting at different times.
+		_, err := s.Match(5, refusal, "topic delete dlq.own --dry-run")
+		return err
+	})
+	for method, path := range map[string]string{http.MethodDelete: "/api/v1/topics/dlq.own?dry_run=true", http.MethodGet: "/topics/dlq.own/delete"} {
+		s.Eventually(func() error {
+			status, text, err := site.Request(method, s.Brokers[0].HTTP()+path, "")
+			if err == nil && (status != http.StatusForbidden || !strings.Contains(text, refusal)) {
+				return fmt.Errorf("%s %s: status %d: %.300s", method, path, status, text)
+			}
+			return err
+		})
+	}
 }
 
 // The controller enforces the protection that the broker describes, although its own file lacks the default.

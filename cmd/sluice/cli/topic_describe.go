@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
@@ -29,7 +30,7 @@ func (e *env) topicDescribeCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return e.admin(func(_ context.Context, c *client) error {
 				pages, names, err := forNames(e, args, func(ctx context.Context, some []string) ([]topics.Detail, error) {
-					return topics.Describe(ctx, c.service(), some, topics.Include{Defaults: form == formWide})
+					return describeTopicPages(ctx, c.service(), some, form)
 				})
 				if len(names) == 0 && err != nil {
 					return err
@@ -44,6 +45,18 @@ func (e *env) topicDescribeCommand() *cobra.Command {
 	}
 	outputFlag(cmd, &form, formTable)
 	return cmd
+}
+
+func describeTopicPages(ctx context.Context, c *service.Client, names []string, form string) ([]topics.Detail, error) {
+	pages, err := topics.Describe(ctx, c, names, topics.Include{Defaults: form == formWide})
+	if err != nil || (form != formTable && form != formWide) {
+		return pages, err
+	}
+
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	_ = topics.AddProtectingQueues(ctx, c, pages) // Only a note depends on it.
+	return pages, nil
 }
 
 func (e *env) topicPageText(w io.Writer, wide bool, pages []topics.Detail) {
@@ -81,6 +94,9 @@ func (e *env) topicPageText(w io.Writer, wide bool, pages []topics.Detail) {
 		if late := p.LateExpiry; late != nil { // Not on stdout, where scripts search for the names of settings.
 			e.say("note: records of %s can outlast retention.ms (%s) by segment.ms (%s), because only whole segments expire",
 				p.Name, wording.ExactMillis(late.RetentionMs), wording.ExactMillis(late.SegmentMs))
+		}
+		if p.ProtectingQueue != "" {
+			e.say("note: %s cannot be deleted, because it holds the dead letters of the protected queue %s", p.Name, p.ProtectingQueue)
 		}
 	}
 }

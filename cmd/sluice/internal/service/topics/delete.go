@@ -43,8 +43,11 @@ func PlanDelete(ctx context.Context, c *service.Client, names []string) ([]Loss,
 	if err != nil {
 		return nil, err
 	}
+	if err := AddProtectingQueues(ctx, c, details); err != nil {
+		return nil, err
+	}
 	for _, d := range details {
-		if err := d.requireUnprotected("deleted"); err != nil {
+		if err := d.requireDeletable(); err != nil {
 			return nil, err
 		}
 	}

@@ -32,6 +32,8 @@ type Detail struct {
 	PartitionList []Partition `json:"partition_list"`
 	Config        []Setting   `json:"config"`
 	LateExpiry    *LateExpiry `json:"-"`
+	// ProtectingQueue is the protected queue whose dead letters the topic holds. Only AddProtectingQueues sets it.
+	ProtectingQueue string `json:"-"`
 
 	protected   bool
 	settingsErr error // why the broker returned no settings
