@@ -77,6 +77,9 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 	}
 	if err == nil {
 		err = s.actAs(r, c, slots, request.Run)
+		if request.Undo != "" {
+			w.Header().Set("Sluice-Undo", request.Undo)
+		}
 	}
 	if err != nil {
 		sayProblem(w, service.StatusOf(err), service.CodeOf(err), err.Error())
@@ -84,9 +87,6 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 	}
 	for _, lost := range request.Deletes {
 		w.Header().Add("Sluice-Deletes", strconv.QuoteToASCII(lost))
-	}
-	if request.Undo != "" {
-		w.Header().Set("Sluice-Undo", request.Undo)
 	}
 	if request.Incomplete != nil {
 		markIncomplete(w, request.Incomplete)

@@ -86,7 +86,13 @@ func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Posit
 			return err
 		}
 		advise := e.undoAdvice(c, tiered, objects.DeletedRecords)
-		if err := e.timed(func(ctx context.Context) error { return topics.ApplyTrim(ctx, c.service(), plan) }); err != nil {
+		var affected []string
+		err := e.timed(func(ctx context.Context) (err error) {
+			affected, err = topics.ApplyTrim(ctx, c.service(), plan)
+			return err
+		})
+		if err != nil {
+			advise(slices.DeleteFunc(tiered, func(name string) bool { return !slices.Contains(affected, name) }))
 			return err
 		}
 		e.say("trimmed %s", count(int64(len(what)), "partition"))

@@ -154,7 +154,10 @@ func purgeTopic(r *request) (*dialog, error) {
 		}
 		c.warning = "This permanently deletes " + plural(total, "record") + ". Records that arrive after this preview are kept."
 		c.effect, c.done = []block{t}, "Deleted "+plural(total, "record")+"."
-		c.apply = func() error { return topics.ApplyTrim(r.ctx, r.client, shown.Trims) }
+		c.apply = func() error {
+			_, err := topics.ApplyTrim(r.ctx, r.client, shown.Trims) // After a failure the page repeats the warning, with its advice.
+			return err
+		}
 		if topic.Tiered() {
 			c.warning = "This deletes " + plural(total, "record") + ". Records that arrive after this preview are kept."
 			c.adviseUndo(r, objects.DeletedRecords, topic.Name)

@@ -518,6 +518,7 @@ components:
   responses:
     Problem:
       description: 400 invalid, 401 not logged in, 403 denied, 404 not found, 409 conflict, 503 unavailable
+      headers: {Sluice-Undo: {description: The command that restores a tiered topic if the request may have deleted records, schema: {type: string}}}
       content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}
     Text:
       description: The reason for the failure

@@ -28,7 +28,7 @@ type Request struct {
 	Result any // to be encoded as JSON
 	// Deletes describes the stored records that changed settings delete.
 	Deletes []string
-	// Undo says how to get back the deleted records of tiered topics, or is "".
+	// Undo says how to get back the deleted records of tiered topics, or is "". A failed request can have it too.
 	Undo string
 	// Incomplete is why elements are missing from a list, or nil.
 	Incomplete error
@@ -41,6 +41,7 @@ type Request struct {
 	query                url.Values
 	body                 []byte
 	dryRun               bool
+	mayHaveDeleted       bool // even if the request has failed
 }
 
 // adviseUndo must be called before records of tiered topics are deleted.
@@ -82,7 +83,14 @@ func (route Route) Parse(from *http.Request) (r *Request, err error) {
 }
 
 // Run performs the operation.
-func (r *Request) Run(ctx context.Context, c *service.Client) error { return r.handle(ctx, c, r) }
+func (r *Request) Run(ctx context.Context, c *service.Client) error {
+	err := r.handle(ctx, c, r)
+	rejected := err != nil && service.KindOf(err) != service.Unavailable // After a timeout the outcome is unknown.
+	if rejected && !r.mayHaveDeleted {
+		r.Undo = ""
+	}
+	return err
+}
 
 // tolerate returns the error of a list only if it has no elements and a broker has failed.
 func (r *Request) tolerate(err error, elements int) error {

@@ -91,5 +91,8 @@ func trimTopic(ctx context.Context, c *service.Client, r *Request) ([]topics.Tri
 	if slices.ContainsFunc(plan, func(t topics.Trim) bool { return t.Tiered && t.To > t.From }) {
 		r.adviseUndo(ctx, c, objects.DeletedRecords, r.topic)
 	}
-	return plan, topics.ApplyTrim(ctx, c, plan)
+
+	affected, err := topics.ApplyTrim(ctx, c, plan)
+	r.mayHaveDeleted = len(affected) > 0
+	return plan, err
 }

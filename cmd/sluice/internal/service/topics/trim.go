@@ -57,17 +57,26 @@ func PlanTrim(ctx context.Context, c *service.Client, topic string, partitions [
 	return plan, nil
 }
 
-// ApplyTrim deletes exactly the planned records. It can be repeated after a failure.
-func ApplyTrim(ctx context.Context, c *service.Client, plan []Trim) error {
+// ApplyTrim deletes exactly the planned records. It can be repeated after a failure. Also with an error, it returns the
+// topics that may have lost records: a request that has timed out can still take effect.
+func ApplyTrim(ctx context.Context, c *service.Client, plan []Trim) (affected []string, err error) {
 	starts := kadm.Offsets{}
 	for _, t := range plan {
 		if t.To > t.From {
 			starts.AddOffset(t.Topic, t.Partition, t.To, -1)
 		}
 	}
-	return c.Do(ctx, func(c *service.Client) error {
+
+	trimmed, denied := make(map[string]bool), make(map[string]bool)
+	err = c.Do(ctx, func(c *service.Client) error {
 		got, err := c.Admin.DeleteRecords(ctx, starts)
 		for _, r := range got.Sorted() {
+			if r.Err == nil {
+				trimmed[r.Topic] = true
+			} else if service.KindOf(r.Err) == service.Denied { // An ACL or a policy applies to the whole topic.
+				denied[r.Topic] = true
+			}
+
 			reason := "" // DeleteRecords has no error message.
 			if errors.Is(r.Err, kerr.PolicyViolation) {
 				reason = "the topic is mirrored or a view, or its cleanup.policy lacks delete"
@@ -76,4 +85,7 @@ func ApplyTrim(ctx context.Context, c *service.Client, plan []Trim) error {
 		}
 		return err
 	})
+
+	untouched := func(topic string) bool { return denied[topic] && !trimmed[topic] }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(starts)), untouched), err
 }
