@@ -1,7 +1,7 @@
 package tiering
 
 import (
-	"strings"
+	"regexp"
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
@@ -23,10 +23,14 @@ func TestBackupsHideTopics(t *testing.T) {
 
 		r.Sluice("acl create --principal ANONYMOUS --operation create,alter,alterconfigs,describe --cluster")
 		r.Sluice("acl create --principal bob --operation all --topic payroll --topic salaries")
-		r.Expect(0, `incomplete +- +orders \(1 hidden\)\n`, "remote backups")
+		row := regexp.MustCompile(`(?m)^(\d+) .*incomplete +- +orders \(1 hidden\)$`)
+		incomplete := row.FindStringSubmatch(r.Expect(0, row.String(), "remote backups"))[1]
+		for _, flags := range []string{"", " --backup " + incomplete} {
+			r.Expect(5, "needs Write permission on a topic that you may not describe", "cluster restore --dry-run"+flags)
+		}
 		for _, command := range []string{"remote backups -o json", "cluster health", "cluster restore --dry-run -o json"} {
-			if out := r.Try(command).Stdout; strings.Contains(out, "payroll") || strings.Contains(out, "salaries") {
-				t.Errorf("%s names a hidden topic:\n%s", command, out)
+			if out := r.Try(command); regexp.MustCompile("payroll|salaries").MatchString(out.Stdout + out.Stderr) {
+				t.Errorf("%s names a hidden topic:\n%s%s", command, out.Stdout, out.Stderr)
 			}
 		}
 

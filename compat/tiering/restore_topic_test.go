@@ -356,7 +356,15 @@ func TestTopicRestoreObeysACLs(t *testing.T) {
 // The check follows a copy through its deletion, and a copy of that copy.
 func TestEraseCheckNamesARestoredCopy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := start(t, 1, shortDelay, tieredByDefault, "log.cleaner.backoff.ms=500", "sluice.wal.max.bytes=0")
+		r := start(t, 1, shortDelay, tieredByDefault, "log.cleaner.backoff.ms=500", "sluice.wal.max.bytes=0",
+			withAuthorizer, "allow.everyone.if.no.acl.found=true")
+		checkHidden := func(pattern string) {
+			t.Helper()
+			r.Sluice("acl create --principal bob --operation read --topic copy")
+			r.Expect(1, pattern, "topic erase people ada --check")
+			r.Sluice("acl delete --principal bob --operation read --topic copy --yes")
+		}
+
 		r.Sluice("topic create people -p 1" + quickErasure + "1000")
 		r.Sluice("produce -K : people", "ada:secret", "bob:stays")
 		r.awaitBackedUp(map[string]int64{"people-0": 2})
@@ -372,9 +380,11 @@ func TestEraseCheckNamesARestoredCopy(t *testing.T) {
 			})
 		})
 		r.Expect(1, `ada +0 +restored copy .*erase the key in topic copy too`, "topic erase people ada --check")
+		checkHidden(`ada +0 +restored copy .*erase the key in a topic that you may not describe too`)
 
 		r.Sluice("topic delete copy --yes")
 		r.Expect(1, `ada +0 +object of a deleted topic`, "topic erase people ada --check")
+		checkHidden(`ada +0 +object of a deleted topic .*that topic, which you may not describe`)
 		r.Sluice("topic restore copy --as second --yes")
 		r.Expect(1, `erase the key in topic second too`, "topic erase people ada --check")
 

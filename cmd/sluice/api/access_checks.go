@@ -121,7 +121,8 @@ func (b *Broker) findAs(ctx context.Context, actor func() audit.Actor, q records
 	}
 	if b.Authorizer.Allow(actor(), acl.Read, acl.Topic(name)) {
 		if q.Files != nil && b.Authorizer.Permits(actor(), acl.Alter, acl.Cluster()) {
-			ctx = context.WithValue(ctx, administratorKey{}, true)
+			mayDescribe := func(topic string) bool { return b.Authorizer.Permits(actor(), acl.Describe, acl.Topic(topic)) }
+			ctx = context.WithValue(ctx, administratorKey{}, mayDescribe)
 		}
 		answer, err := b.Find(ctx, q, within)
 		if b.Authorizer.Allow(actor(), acl.Read, acl.Topic(name)) {

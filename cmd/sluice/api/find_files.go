@@ -14,6 +14,7 @@ import (
 
 // administratorKey marks the context of a caller with Alter on the cluster. No ACL covers the objects of a deleted
 // topic, whose name is unknown, so only a caller that may change ACLs learns which keys they have.
+// Its value is erasure.Search.MayDescribe.
 type administratorKey struct{}
 
 // searchFiles serves Query.Files, with the permission, the memory and the turns of a lookup.
@@ -26,7 +27,7 @@ func (f *finding) searchFiles(ctx context.Context) (*records.Answer, error) {
 	if f.b.Remote.Enabled() {
 		s.Objects = f.b.Remote.Uploader.Store()
 		s.Uploader = f.b.Remote.Uploader
-		s.Administrator = ctx.Value(administratorKey{}) != nil
+		s.MayDescribe, s.Administrator = ctx.Value(administratorKey{}).(func(string) bool)
 		state := f.b.Remote.Ownership.Status().State // An unmounted or foreign prefix looks empty.
 		if s.Bucket && state != ownership.Owned && f.b.Controller.Image().RemoteOwner().Established {
 			return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "the ownership of sluice.remote.url is not confirmed: %s", state)

@@ -175,8 +175,10 @@ func (p *page) searchOwnerlessObject(ctx context.Context, o object, owner string
 	remedy := "run sluice remote prune --topic-id=" + o.where.Topic.String() + ", which deletes all records of that topic"
 	if owner == "" {
 		remedy += "; it may be another topic, such as one that a restore excluded, so first make sure that it had this name"
-	} else {
+	} else if owner == p.topic.Name || p.MayDescribe(owner) {
 		remedy += ", an earlier " + owner
+	} else {
+		remedy += ", which you may not describe"
 	}
 	like := needsAction(0, "object of an unknown topic", remedy)
 	if goesSoon {

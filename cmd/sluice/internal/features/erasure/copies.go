@@ -38,6 +38,14 @@ func (p *page) sharesRecords(img *meta.Image, t *meta.Topic) bool {
 	return p.isCopy(img, t) || p.isOrigin(t)
 }
 
+// label returns the words for another topic in a finding for an administrator.
+func (p *page) label(topic string) string {
+	if !p.MayDescribe(topic) {
+		return "a topic that you may not describe"
+	}
+	return "topic " + topic
+}
+
 // noteRestores adds the copies that a search of objects cannot clear. Only an administrator learns their names.
 func (p *page) noteRestores() {
 	img := p.env.Controller.Image()
@@ -45,7 +53,7 @@ func (p *page) noteRestores() {
 		switch {
 		case !p.isRelated(r.Origins...):
 		case p.Administrator:
-			p.doubt(0, inCopy, "topic "+r.Name+" is being restored from these records; wait, or cancel that")
+			p.doubt(0, inCopy, p.label(r.Name)+" is being restored from these records; wait, or cancel that")
 		default:
 			p.doubt(0, inCopy, "a restore of these records is running")
 		}
@@ -59,7 +67,7 @@ func (p *page) noteRestores() {
 		case !p.Administrator:
 			p.add(needsAction(0, "restored copies", needsAlter))
 		case !tiered:
-			p.add(needsAction(0, inCopy, "topic "+t.Name+" is searched only while it is tiered; tier it, or delete it"))
+			p.add(needsAction(0, inCopy, p.label(t.Name)+" is searched only while it is tiered; tier it, or delete it"))
 		}
 	}
 }
@@ -81,12 +89,12 @@ func (p *page) searchCopy(ctx context.Context, o object) bool {
 		place = inOrigin
 	}
 
-	s := scan{page: p, like: needsAction(0, place, "erase the key in topic "+t.Name+" too, or delete that topic"), foreign: true}
+	s := scan{page: p, like: needsAction(0, place, "erase the key in "+p.label(t.Name)+" too, or delete that topic"), foreign: true}
 	err := remote.ScanItem(ctx, p.Objects, o.where, o.name, o.Size, s.visitor(ctx))
 	if errors.Is(err, bucket.ErrNotFound) { // Its records may be in a later object, which the next page lists.
 		p.result.Next = p.last
 	} else if err != nil {
-		p.doubt(0, place, "topic "+t.Name+": "+err.Error())
+		p.doubt(0, place, p.label(t.Name)+": "+err.Error())
 	}
 	return true
 }

@@ -47,6 +47,8 @@ type Search struct {
 	Uploader *tiering.Service
 	// Administrator is true if the caller may search the objects of deleted topics.
 	Administrator bool
+	// MayDescribe reports whether an administrator may learn the name of a topic. It is nil for other callers.
+	MayDescribe func(topic string) bool
 	// Need is called with the search's total memory.
 	Need func(bytes int) error
 }

@@ -21,12 +21,24 @@ type permissions struct {
 	authorizer *authz.Authorizer
 	actor      audit.Actor
 	denial     error
+	// named is true if the client has named the resources itself, so a denial may repeat them.
+	named bool
+}
+
+func (p *permissions) mayDescribe(topic string) bool {
+	return p.authorizer.Permits(p.actor, acl.Describe, acl.Topic(topic))
 }
 
 func (p *permissions) need(op acl.Operation, resource acl.Resource) {
 	if p.denial != nil || p.authorizer.Allow(p.actor, op, resource) {
 		return
 	}
+	if resource.Type == acl.TypeTopic && !p.named && !p.mayDescribe(resource.Name) {
+		p.denial = kafkaproto.Faultf(kerr.TopicAuthorizationFailed,
+			"the restore needs %s permission on a topic that you may not describe; the audit log names it", op)
+		return
+	}
+
 	code := map[acl.ResourceType]*kerr.Error{acl.TypeTopic: kerr.TopicAuthorizationFailed, acl.TypeGroup: kerr.GroupAuthorizationFailed}[resource.Type]
 	p.denial = kafkaproto.Faultf(cmp.Or(code, kerr.ClusterAuthorizationFailed), "the restore needs %s permission on %s %.260q",
 		op, strings.ToLower(resource.Type.String()), resource.Name)
@@ -82,7 +94,7 @@ func authorizeCluster(authorizer *authz.Authorizer, actor audit.Actor) error {
 // authorizeTopicRequest keeps the backups and restores of a topic from a client that may not describe it. A plan needs
 // Write in any case.
 func authorizeTopicRequest(authorizer *authz.Authorizer, actor audit.Actor, req *restore.Request) error {
-	p := permissions{authorizer: authorizer, actor: actor, denial: authorizeCluster(authorizer, actor)}
+	p := permissions{authorizer: authorizer, actor: actor, denial: authorizeCluster(authorizer, actor), named: true}
 	for _, name := range []string{req.Topic, cmp.Or(req.As, req.Topic)} {
 		if req.Action == restore.PlanTopic || req.Action == restore.StartTopic {
 			p.need(acl.Write, acl.Topic(name))
@@ -92,9 +104,20 @@ func authorizeTopicRequest(authorizer *authz.Authorizer, actor audit.Actor, req 
 	return p.denial
 }
 
+// authorizeHidden checks the topics that a client may not describe. It precedes the plan, whose rejection can name them.
+func authorizeHidden(authorizer *authz.Authorizer, actor audit.Actor, topics []*meta.Topic) error {
+	p := permissions{authorizer: authorizer, actor: actor}
+	for _, t := range topics {
+		if !t.IsView() && !p.mayDescribe(t.Name) {
+			p.needTopic(t.Name, t)
+		}
+	}
+	return p.denial
+}
+
 // authorize checks that a client could create the whole plan with Kafka's APIs. Jobs keep their old authors.
 func (pl *plan) authorize(authorizer *authz.Authorizer, actor audit.Actor) error {
-	p := permissions{authorizer, actor, authorizeCluster(authorizer, actor)}
+	p := permissions{authorizer: authorizer, actor: actor, denial: authorizeCluster(authorizer, actor)}
 	if p.denial == nil && pl.old.ACLs().Blocked(actor.Principal.String()) != nil {
 		return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "the backup blocks %q; restore it as another administrator", actor.Principal.String())
 	}

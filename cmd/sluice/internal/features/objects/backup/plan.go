@@ -92,6 +92,8 @@ type choices struct {
 	acceptLoss, drill bool
 	// chosen is true if the operator has named the backup. The restore then undoes later deletions (R15).
 	chosen bool
+	// authorize, unless nil, checks the client's access to the topics before they are planned.
+	authorize func(topics []*meta.Topic) error
 }
 
 // newPlan reads the bucket and changes nothing.
@@ -120,6 +122,11 @@ func (s *Service) newPlan(ctx context.Context, backups catalog, n name, c choice
 		return nil, err
 	}
 	topics := slices.DeleteFunc(slices.Collect(src.old.Topics()), func(t *meta.Topic) bool { return slices.Contains(exclude, t.Name) })
+	if c.authorize != nil {
+		if err := c.authorize(topics); err != nil {
+			return nil, err
+		}
+	}
 	found.expect(src)
 	var chosen *source
 	if c.chosen {

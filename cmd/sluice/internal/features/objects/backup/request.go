@@ -105,6 +105,7 @@ func isDrill(img *meta.Image, req *restore.Request) bool {
 // begin makes a plan, and starts it if the request says so. Before the first topic is created it may replace another plan.
 func (s *Service) begin(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request) (report restore.Report, err error) {
 	c := choices{exclude: req.Exclude, acceptLoss: req.AcceptLoss, drill: isDrill(img, req), chosen: req.Backup != 0}
+	c.authorize = func(topics []*meta.Topic) error { return authorizeHidden(s.o.Authorizer, actor, topics) }
 	own := img.LastBackup().Series
 	checks := []error{authorizeCluster(s.o.Authorizer, actor), img.FeatureLevel().Require(feature.Level6, "A restore")}
 	if !c.drill {
