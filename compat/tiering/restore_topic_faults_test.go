@@ -65,9 +65,12 @@ func TestTopicRestoreOutlastsItsDeadline(t *testing.T) {
 		r.Sluice(slowCopies + "20000")
 		r.mistake("topic delete deleted --yes")
 		_, before := r.mistake("topic trim trimmed --to end --yes")
-		restores := []string{"deleted", "trimmed --as copy --backup " + before}
+		restores := []string{"deleted", "trimmed --as copy --no-positions --backup " + before}
 		for _, arguments := range restores {
 			r.startRestore(arguments, restore.Loading)
+		}
+		for _, other := range []string{"deleted --backup 1", "trimmed --as copy --no-positions", "trimmed --as copy --backup " + before} {
+			r.Expect(4, `with other options; pass exactly "--backup \d+`, "topic restore --yes "+other)
 		}
 		r.Expect(4, "is being restored", "topic create deleted")
 		r.Expect(4, "a restore is running", "remote prune --yes --topic-id="+source.String())
@@ -142,8 +145,9 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		r.Corrupt(objects[3], 70)
 		r.Expect(4, `state-0 \(offsets 3 to 3\) is corrupt.* cannot be restored in part`, "topic restore state --yes --accept-loss")
 		r.Problem("background_job_failing")
+		r.Expect(4, `with other options; pass exactly "--backup \d+ --accept-loss"`, "topic restore state --yes")
 		r.Must(os.WriteFile(objects[3], content, 0o600))
-		r.Sluice("topic restore state --yes")
+		r.Sluice("topic restore state --yes --accept-loss")
 		r.Expect(4, "has finished", "topic restore state --cancel")
 
 		r.Sluice("config set broker sluice.remote.delete.delay.ms=2000")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -110,20 +111,42 @@ func checkFree(img *meta.Image, name string) error {
 	return blockedf("topic %s exists, or is being restored; %s", name, advice)
 }
 
-// rejoinTopic serves a repeated request. A start clears the problem, which the controller reports again if it persists.
-func (s *Service) rejoinTopic(ctx context.Context, img *meta.Image, r *meta.TopicRestore, req *restore.Request) (restore.Report, error) {
-	if req.Backup != 0 || req.TimeMs != 0 {
-		sequence, _, err := s.chooseForTopic(ctx, img, req)
-		if err != nil {
-			return restore.Report{}, err
-		}
-		if sequence != r.Backup.Sequence {
-			return restore.Report{}, blockedf("topic %s is being restored from backup %d; for another backup, pass another name with --as",
-				r.Name, r.Backup.Sequence)
-		}
+// selectsBackupOf reports whether a request asks for the backup of a running restore.
+func (s *Service) selectsBackupOf(ctx context.Context, img *meta.Image, r *meta.TopicRestore, req *restore.Request) (bool, error) {
+	byDefault := req.Backup == 0 && req.TimeMs == 0
+	if byDefault && img.TopicByID(r.Source) != nil { // The default is a backup of a deleted topic.
+		return false, nil
 	}
-	if req.NoPositions && !r.NoPositions {
-		return restore.Report{}, blockedf("topic %s is being restored with the positions of its groups; pass another name with --as", r.Name)
+
+	sequence, choices, err := s.chooseForTopic(ctx, img, req)
+	if chosen, _ := beforeDeletion(choices); byDefault && chosen.Offsets == 0 { // A long restore outlasts its backup's place in the choices.
+		return true, err
+	}
+	return sequence == r.Backup.Sequence, err
+}
+
+// optionsOf returns the flags that select a restore.
+func optionsOf(r *meta.TopicRestore) string {
+	options := fmt.Sprint("--backup ", r.Backup.Sequence)
+	if r.NoPositions {
+		options += " --no-positions"
+	}
+	if r.AcceptLoss {
+		options += " --accept-loss"
+	}
+	return options
+}
+
+// rejoinTopic serves a repeated request, which may add only the consent to a loss.
+// A start clears the problem, which the controller reports again if it persists.
+func (s *Service) rejoinTopic(ctx context.Context, img *meta.Image, r *meta.TopicRestore, req *restore.Request) (restore.Report, error) {
+	same, err := s.selectsBackupOf(ctx, img, r, req)
+	if err != nil {
+		return restore.Report{}, err
+	}
+	if !same || req.NoPositions != r.NoPositions || (r.AcceptLoss && !req.AcceptLoss) {
+		return restore.Report{}, blockedf("topic %s is being restored with other options; pass exactly %q to follow that, or another name with --as",
+			r.Name, optionsOf(r))
 	}
 	if req.Action == restore.PlanTopic || (r.Problem == "" && (r.AcceptLoss || !req.AcceptLoss)) {
 		return s.topicReport(img, r), nil
