@@ -136,6 +136,7 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		r.Await(`"problem": "broker 1: `, "topic restore state --dry-run -o json")
 		r.Expect(0, "^$", "topic list -o name")
 		r.Expect(4, "is being restored", "topic create state")
+		r.Expect(0, "topic state is being restored, and its replicas cannot leave broker 1", "cluster drain 1 --dry-run")
 		r.Expect(0, "cancelled", "topic restore state --cancel")
 		r.Poll("the removal of the seeds", func() bool { return r.Files(1, "state-0/*") == nil })
 		bubble.SetDisk(r.Brokers[0], 1e12, 0)

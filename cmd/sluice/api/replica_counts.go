@@ -16,7 +16,8 @@ func (b *Broker) tagReplicaCounts(r *Request, request, response *kmsg.Tags) {
 		return
 	}
 	counts := ext.Counts{}
-	for t := range b.Controller.Image().Topics() {
+	img := b.Controller.Image()
+	for t := range img.Topics() {
 		hidden := !r.permits(acl.Describe, acl.Topic(t.Name))
 		for _, p := range t.Partitions {
 			for _, replica := range p.Replicas {
@@ -24,6 +25,8 @@ func (b *Broker) tagReplicaCounts(r *Request, request, response *kmsg.Tags) {
 				c.Replicas++
 				if hidden {
 					c.Hidden++
+				} else if img.Seeding(t) {
+					c.Restoring = t.Name
 				}
 				counts[int32(replica.Node)] = c
 			}

@@ -91,6 +91,7 @@ func parseBrokers(args []string) ([]int32, error) {
 
 // drain empties brokers. Sluice's controller does it once they are marked; for others the moves are made here.
 func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int32) error {
+	restoring := ""
 	for said := 0; ; {
 		v, err := viewCluster(ctx, c)
 		if err != nil {
@@ -104,6 +105,10 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 		p := pageOf(next.Plan, sizes)
 		if said == 0 {
 			e.warnOfDrain(&next, brokers, o)
+		}
+		if next.Restoring != "" && next.Restoring != restoring {
+			restoring = next.Restoring
+			e.say("topic %s is being restored, and its replicas cannot leave broker %s until that ends or is cancelled", restoring, ids(brokers))
 		}
 		if o.dryRun {
 			if o.form == "" {

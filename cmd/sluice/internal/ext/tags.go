@@ -90,6 +90,8 @@ type Count struct {
 	Replicas int `json:"replicas"`
 	// Hidden is the part of Replicas in topics that the client may not describe.
 	Hidden int `json:"hidden,omitempty"`
+	// Restoring is one of the other topics that is being restored. Metadata omits it, and its replicas cannot move yet.
+	Restoring string `json:"restoring,omitempty"`
 }
 
 // Counts holds the brokers that have replicas, by id.

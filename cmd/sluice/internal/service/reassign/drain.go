@@ -30,6 +30,8 @@ type Drain struct {
 	// Remaining is the number of replicas on the brokers. Unlike Left it includes, where the cluster reports them, those of
 	// canceled reassignments and the Hidden ones of topics that the user may not describe.
 	Remaining, Hidden int
+	// Restoring is a topic whose restore must end before the brokers can become empty. It may be empty.
+	Restoring string
 	// All has the moves of the whole drain that take a replica off the brokers, including those that are running.
 	All []Move
 	// Staying are the partitions that still have a replica on one of the brokers after those moves.
@@ -52,6 +54,7 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(brokers))) {
 		d.Remaining += max(v.Assigned[id].Replicas, v.ReplicaCount(id))
 		d.Hidden += v.Assigned[id].Hidden
+		d.Restoring = cmp.Or(d.Restoring, v.Assigned[id].Restoring)
 	}
 	d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return !onDrained(m.From) })
 	unlimited := wholeDrain(v, sizes, brokers)
