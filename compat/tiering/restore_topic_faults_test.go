@@ -72,6 +72,7 @@ func TestTopicRestoreOutlastsItsDeadline(t *testing.T) {
 		for _, other := range []string{"deleted --backup 1", "trimmed --as copy --no-positions", "trimmed --as copy --backup " + before} {
 			r.Expect(4, `with other options; pass exactly "--backup \d+`, "topic restore --yes "+other)
 		}
+		r.Expect(4, "is not one of topic deleted", "topic restore deleted --as copy --cancel")
 		r.Expect(4, "is being restored", "topic create deleted")
 		r.Expect(4, "a restore is running", "remote prune --yes --topic-id="+source.String())
 
@@ -117,6 +118,8 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		r := start(t, 1, keepObjects, tieredByDefault, "sluice.wal.max.bytes=0", "sluice.disk.reserve.bytes=100000")
 		r.Sluice("topic create state -p 1 -c cleanup.policy=compact -c file.delete.delay.ms=0")
 		r.fill("state")
+		earlier := fmt.Sprint("state --backup ", r.plan().Backup.Sequence)
+		r.awaitBackedUp(map[string]int64{"state-0": 20})
 		want, objects := r.records("state"), r.objects(".data")
 		r.Sluice(slowCopies + "100000")
 		r.Sluice("topic delete state --yes")
@@ -127,13 +130,14 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		r.Poll("a copy", func() bool { return len(r.objects(".data")) > len(objects) })
 		bubble.SetDisk(r.Brokers[0], bytesIn(t, r.Brokers[0].DataDir())+1_500_000, 0)
 		r.Expect(0, "cancelled", "topic restore state --cancel")
-		r.startRestore("state", restore.Loading)
+		r.startRestore(earlier, restore.Loading)
+		r.Expect(4, "with other options", "topic restore state --yes")
 		if status := first.ExitCode(); status != 3 {
 			t.Errorf("the command of the cancelled restore has the status %d, want 3", status)
 		}
 
 		r.Sluice("config set broker --unset remote.log.manager.copy.max.bytes.per.second")
-		r.Await(`"problem": "broker 1: `, "topic restore state --dry-run -o json")
+		r.Await(`"problem": "broker 1: `, "topic restore --dry-run -o json "+earlier)
 		r.Expect(0, "^$", "topic list -o name")
 		r.Expect(4, "is being restored", "topic create state")
 		r.Expect(0, "topic state is being restored, and its replicas cannot leave broker 1", "cluster drain 1 --dry-run")

@@ -28,6 +28,8 @@ func (s *Service) handleTopic(ctx context.Context, img *meta.Image, actor audit.
 	started := r != nil && r.Origins[0] == req.Topic && (req.TopicID == "" || req.TopicID == r.ID.String())
 	follows := req.Action == restore.DescribeTopic || req.TopicID != ""
 	switch {
+	case req.Action == restore.CancelTopic && r != nil && name != req.Topic && r.Origins[0] != req.Topic:
+		return report, blockedf("the restore that creates topic %s is not one of topic %s", name, req.Topic)
 	case req.Action == restore.CancelTopic:
 		return report, s.cancelTopic(ctx, r, name)
 	case follows && !started:
