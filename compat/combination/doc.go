@@ -1,7 +1,7 @@
 // Package combination runs features together, because most faults lie where two of them meet. A seed draws the
 // settings of several topics and share groups, and the order of the operator's actions. Four brokers then serve franz-go
-// producers and share consumers through those actions. The first round also has sluice queue work. Each seed runs in a
-// bubble of its own, and TestCombinationsOnBinary runs one on the built binary.
+// producers and share consumers through those actions. The first round also has sluice queue work, on a protected queue.
+// Each seed runs in a bubble of its own, and TestCombinationsOnBinary runs one on the built binary.
 //
 //	round:  load and online actions ─▶ audit ─▶ one offline action ─▶ audit
 //	last:   the same with a mirror; the offline action promotes it, and audits a restore of the primary

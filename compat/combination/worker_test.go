@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,11 +11,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // withQueueWork runs sluice queue work on a queue of its own during some actions. Every job must run, and none after a later
-// job of its key.
+// job of its key. The queue's protection must still cover its dead letters after the actions.
 func withQueueWork(actions []action) []action {
 	const jobs, keys = 120, 6
 	var worker *process.Cmd
@@ -22,7 +27,7 @@ func withQueueWork(actions []action) []action {
 	var log []string
 	var said strings.Builder
 	start := func(w *world) {
-		w.do("queue create work -p 2 -r 3 --key-order --lock 4s --max-deliveries 10 --backoff 0")
+		w.do("queue create work -p 2 -r 3 --key-order --lock 4s --max-deliveries 10 --backoff 0 -c " + config.ProtectionKey + "=true")
 		var input []string
 		for n := range jobs {
 			input = append(input, fmt.Sprint(n%keys, ":", n))
@@ -64,7 +69,29 @@ func withQueueWork(actions []action) []action {
 		if slices.Min(done[:]) != jobs/keys {
 			w.T.Fatalf("the keys have had %v of their %d jobs:\n%s", done, jobs/keys, &said)
 		}
-		w.do("queue delete work --yes")
+		w.deleteProtectedQueue("work")
 	}
 	return slices.Concat([]action{{"start queue work", start}}, actions, []action{{"finish queue work", finish}})
+}
+
+// deleteProtectedQueue requires that the dead letters' protection lasts as long as that of their queue.
+func (w *world) deleteProtectedQueue(name string) {
+	admin := kadm.NewClient(w.Connect())
+	defer admin.Close()
+	w.Eventually(func() error { // An election may be in progress.
+		if deleted, err := admin.DeleteTopic(w.T.Context(), "dlq."+name); !errors.Is(deleted.Err, kerr.PolicyViolation) {
+			return errors.Join(err, fmt.Errorf("the deletion of the dead letters was not rejected: %+v", deleted))
+		}
+		return nil
+	})
+
+	w.do("topic alter " + name + " -c " + config.ProtectionKey + "=false")
+	w.Poll("the brokers to lift the protection", func() bool {
+		r := w.Try("queue delete " + name + " --yes")
+		if strings.Contains(r.Stderr, config.ProtectionKey) {
+			return false
+		}
+		w.Must(r.Err())
+		return true
+	})
 }
