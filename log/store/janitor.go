@@ -215,7 +215,11 @@ func (j *janitor) pass() {
 		j.lastTails = now
 		// Write the appends that are buffered in memory. Clients may already have their acknowledgements, so a failure
 		// counts as a failed sync. The write-ahead log then stays on disk for the next start.
-		if err := j.s.tails.Sweep(); err != nil {
+		sweep := j.s.tails.Sweep
+		if j.s.wal.Heavy() { // Writing all buffers at once would undo the spreading of its checkpoints.
+			sweep = j.s.tails.Trim
+		}
+		if err := sweep(); err != nil {
 			_ = j.s.fail(fmt.Errorf("write buffered batches: %w", err)) // Err returns it
 		}
 	}

@@ -95,7 +95,11 @@ func (p *Pool) Sweep() error {
 	if err := p.Flush(); err != nil {
 		return err
 	}
+	return p.Trim()
+}
 
+// Trim is Sweep for an owner that flushes the files itself.
+func (p *Pool) Trim() error {
 	for _, f := range p.space.due() {
 		_ = f.Trim() // unwritten bytes stay buffered, and the next flush reports them
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -175,6 +176,7 @@ func New(o Options) *Log {
 	l := &Log{o: o, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	l.mu.ioMutex, l.maintenance.ioMutex = make(ioMutex, 1), make(ioMutex, 1)
 	l.allowed.changed = make(chan struct{}, 1)
+	l.load.heavyUntil.Store(math.MinInt64)
 	return l
 }
 

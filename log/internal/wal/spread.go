@@ -18,9 +18,10 @@ const (
 
 // load is what a checkpoint knows of the commits, without waiting for their lock.
 type load struct {
-	percent   atomic.Int64 // how full the active file is
-	growing   atomic.Bool  // by a checkpoint
-	extending atomic.Bool  // the last commit has extended a file that is far below its limit
+	percent    atomic.Int64 // how full the active file is
+	heavyUntil atomic.Int64 // on the monotonic clock
+	growing    atomic.Bool  // by a checkpoint
+	extending  atomic.Bool  // the last commit has extended a file that is far below its limit
 }
 
 // observe takes the active file, which may be nil. The caller holds Log.mu.
@@ -32,15 +33,22 @@ func (d *load) observe(f *file) {
 	}
 }
 
+// Heavy reports whether checkpoints follow each other within seconds. Each of them writes the buffered appends of its segments.
+func (l *Log) Heavy() bool { return int64(l.o.Clock.Steady()) < l.load.heavyUntil.Load() }
+
 // schedule is the pace of a checkpoint: that at which the active file fills, and at least that of a file that fills within expected.
 type schedule struct {
 	began, expected time.Duration
 	file            *file // that retires
-	heavy           bool  // the file has heavySize, and has filled quickly
+	heavy           bool  // Heavy holds until maintainEvery after the last turn
 }
 
 // awaitTurn returns when segment i of n is due.
 func (l *Log) awaitTurn(s schedule, i, n int) {
+	if s.heavy {
+		l.load.heavyUntil.Store(int64(l.o.Clock.Steady() + maintainEvery))
+	}
+
 	due := spreadOver * float64(i) / float64(n)
 	for l.o.Priority != nil && l.urgent.Load() == 0 && float64(l.load.percent.Load()) < 100*due &&
 		float64(l.o.Clock.Steady()-s.began) < float64(s.expected)*due {
