@@ -33,8 +33,9 @@ func (e *env) topicRestoreCommand() *cobra.Command {
 		Use:   "restore TOPIC",
 		Short: "Bring back a tiered topic that was deleted, trimmed or given a wrong setting",
 		Long: `Creates a topic from the bucket, with the offsets, settings and group positions of a backup. It changes no existing
-topic, so a name that is taken needs --as. Start it within sluice.remote.delete.delay.ms of the mistake: from then on
-the cluster keeps the objects. The cluster continues if this command is interrupted; repeat it to see the progress.
+topic, so a name that is taken needs --as. The cluster keeps the objects once the command has made its plan and you
+have confirmed it. That must happen within sluice.remote.delete.delay.ms of the mistake.
+The cluster continues if this command is interrupted; repeat it to see the progress.
 
 The default backup is the newest one from before the topic's deletion. For a topic that still exists, --dry-run lists
 the backups with the offsets that each brings back.
