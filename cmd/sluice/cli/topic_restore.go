@@ -131,6 +131,7 @@ func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Re
 		}
 	}
 
+	var confirmed []restore.Partition
 	switch {
 	case o.yes:
 	case report.Stage != "": // It is running, so there is nothing to confirm, unless it ends meanwhile.
@@ -144,6 +145,7 @@ func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Re
 			return report, err
 		}
 		req.Backup = report.Backup.Sequence
+		confirmed = report.Partitions
 	}
 	if report, err = e.topicRestoreRequest(c, req, restore.StartTopic); err != nil {
 		return report, err
@@ -155,7 +157,22 @@ func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Re
 	if report, err = e.followRestore(c, req, report); err != nil && codeOf(err) != exitNotFound {
 		err = fmt.Errorf("the restore has not finished; the cluster keeps trying, and this command can be repeated: %w", err)
 	}
+
+	if err == nil && startsLater(report.Partitions, confirmed) {
+		writeTopicRestore(e.stderr, name, report, false)
+		err = failf(exitFailed, "topic %s was restored without some records of the confirmed plan, whose objects were deleted meanwhile", name)
+	}
 	return report, err
+}
+
+// startsLater reports whether a partition lacks the first records of its plan. Both lists are in the order of the partitions.
+func startsLater(restored, planned []restore.Partition) bool {
+	for n := range min(len(restored), len(planned)) {
+		if restored[n].Start > planned[n].Start {
+			return true
+		}
+	}
+	return false
 }
 
 func (e *env) topicRestoreRequest(c *client, req restore.Request, action restore.Action) (restore.Report, error) {
