@@ -203,6 +203,7 @@ var recordTypes = map[string]recordType{
 	"RESTORED_TOPIC_RECORD": declare[restoredTopicRecord](feature.Level6),
 	"CANCEL_RESTORE_RECORD": declare[cancelRestoreRecord](feature.Level7),
 	"TOPIC_RESTORE_RECORD":  declare[topicRestoreRecord](feature.Level12),
+	"RESTORE_HOLD_RECORD":   declare[restoreHoldRecord](feature.Level12),
 
 	"CLIENT_QUOTA_RECORD":   declare[quotaRecord](feature.Level5),
 	"CLIENT_METRICS_RECORD": declare[clientMetricsRecord](feature.Level5),

@@ -47,6 +47,7 @@ var goldenRecords = []string{
 	`{"type":"GROUP_CONFIG_RECORD","version":0,"data":{"groupId":"g","config":{"share.order":"key"}}}`,
 	`{"type":"CANCEL_RESTORE_RECORD","version":0,"data":{}}`,
 	`{"type":"TOPIC_RESTORE_RECORD","version":0,"data":{"topicId":"AAAAAAAAAAAAAAAAAAAAag","sourceId":"AAAAAAAAAAAAAAAAAAAAZA","restoreVersion":2,"stage":"loading","backup":{"sequence":7,"time_ms":7},"positions":{"sequence":7,"time_ms":7},"cluster_id":"c","counts":{"topics":1,"partitions":1,"views":0,"groups":0,"users":0,"acls":0,"quotas":0,"schemas":0,"download_bytes":0},"name":"d","origins":["a.b"],"term":10001}}`,
+	`{"type":"RESTORE_HOLD_RECORD","version":0,"data":{"name":"d","topic":"c","holdVersion":12}}`,
 	`{"type":"SCHEMA_REGISTRY_RECORD","version":0,"data":{"schemas":[{"id":1,"guid":"00000000-0000-0000-0000-000000000001","type":"AVRO","text":"\"int\""}],"versions":[{"subject":"s","version":1,"id":1}],"settings":[{"subject":"","mode":"IMPORT"}],"counters":{"epoch":1}}}`,
 	`{"type":"IMAGE_RECORD","version":1,"data":{"version":13,"featuresEpoch":1,"nextBrokerId":2}}`,
 }

@@ -49,6 +49,8 @@ type ChangeTopicRestore struct {
 	Settings map[string]string
 	// Cancel removes an unfinished restore and its topic, and schedules the purge of the copied objects.
 	Cancel bool
+	// Hold makes the command keep objects for a restore with the name and first origin of Next, or with Cancel end that.
+	Hold bool
 }
 
 func (ChangeTopicRestore) command() {}
@@ -57,6 +59,7 @@ func (ChangeTopicRestore) command() {}
 type topicRestores struct {
 	byName  tree[string, *TopicRestore]
 	running []*TopicRestore
+	holds   []restoreHoldRecord
 }
 
 // set replaces the restore with a name. A nil one removes it.
@@ -76,6 +79,9 @@ func (s *topicRestores) set(name string, r *TopicRestore) {
 func (s *topicRestores) appendSnapshot(records []Record) []Record {
 	for r := range treeAll(s.byName) {
 		records = append(records, r.record())
+	}
+	for _, h := range s.holds {
+		records = append(records, h)
 	}
 	return records
 }
@@ -139,6 +145,7 @@ func (r topicRestoreRecord) apply(i *Image) error {
 	default:
 		next := &TopicRestore{ID: kafkaproto.TopicID(r.ID), Source: kafkaproto.TopicID(r.Source), TopicRestoreState: r.TopicRestoreState}
 		i.topicRestores.set(r.Name, next)
+		i.topicRestores.release(r.Name)
 	}
 	return nil
 }
@@ -196,6 +203,10 @@ func (i *Image) checkNotReserved(name string) error {
 func (e *execution) changeTopicRestore(c ChangeTopicRestore) (Result, error) {
 	if err := e.image.FeatureLevel().Require(feature.Level12, "Restoring a topic"); err != nil {
 		return nil, err
+	}
+	if c.Hold {
+		e.changeHold(c)
+		return BackupChanged{}, nil
 	}
 	if c.Next.Version == 1 && !c.Cancel {
 		return BackupChanged{}, e.startTopicRestore(&c.Next)

@@ -151,3 +151,25 @@ func TestCancelledTopicRestoreIsPurged(t *testing.T) {
 		checkErr(t, "the name", creationError(t, m, next.Name), "")
 	}
 }
+
+func TestHoldKeepsObjectsUntilTheRestoreStarts(t *testing.T) {
+	m := backupMachine(t, 1, 2, 3)
+	m.do(t, setLevel(int16(feature.Level12), FeatureUpgrade))
+	start := topicRestoreSteps(t, m)[0]
+	other := kafkaproto.TopicID{9}
+	hold := ChangeTopicRestore{Next: start.Next, Hold: true}
+
+	m.do(t, hold)
+	expiry := ChangeTopicRestore{Next: start.Next, Hold: true, Cancel: true}
+	expiry.Next.Version = m.image.RestoreHolds()[start.Next.Name]
+	m.do(t, hold)
+	m.do(t, expiry)
+	if !m.image.KeptForRestore(start.Next.Source) || !m.image.KeptForRestore(other) {
+		t.Errorf("after the expiry of its earlier version, the holds are %v", m.image.RestoreHolds())
+	}
+
+	m.do(t, start)
+	if !m.image.KeptForRestore(start.Next.Source) || m.image.KeptForRestore(other) {
+		t.Errorf("after the start, the holds are %v", m.image.RestoreHolds())
+	}
+}

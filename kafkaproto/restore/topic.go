@@ -10,11 +10,15 @@ const (
 	DescribeTopic Action = "describe-topic"
 	// CancelTopic undoes a restore that has not finished.
 	CancelTopic Action = "cancel-topic"
+	// HoldTopic keeps the objects until StartTopic or ReleaseTopic, for at most 15 minutes. It reads nothing from the bucket.
+	HoldTopic Action = "hold-topic"
+	// ReleaseTopic ends a hold, and leaves a restore that has started.
+	ReleaseTopic Action = "release-topic"
 )
 
 // ForTopic reports whether an action concerns one topic.
 func (a Action) ForTopic() bool {
-	return a == PlanTopic || a == StartTopic || a == DescribeTopic || a == CancelTopic
+	return a == PlanTopic || a == StartTopic || a == DescribeTopic || a == CancelTopic || a == HoldTopic || a == ReleaseTopic
 }
 
 // MaxChoicePartitions is how many partitions a Choice describes.

@@ -30,6 +30,10 @@ func (b *Broker) restoreCluster(r *Request) {
 					req.Topic, cmp.Or(resp.Backup.Sequence, req.Backup))
 			case restore.CancelTopic:
 				r.changed(acl.Topic(cmp.Or(req.As, req.Topic)), kafkaproto.Code(err), "cancel the restore")
+			case restore.HoldTopic:
+				r.changed(acl.Topic(req.Topic), kafkaproto.Code(err), "keep the objects for a restore")
+			case restore.ReleaseTopic:
+				r.changed(acl.Topic(req.Topic), kafkaproto.Code(err), "stop keeping the objects for a restore")
 			default: // the other actions change nothing
 			}
 		}

@@ -33,9 +33,8 @@ func (e *env) topicRestoreCommand() *cobra.Command {
 		Use:   "restore TOPIC",
 		Short: "Bring back a tiered topic that was deleted, trimmed or given a wrong setting",
 		Long: `Creates a topic from the bucket, with the offsets, settings and group positions of a backup. It changes no existing
-topic, so a name that is taken needs --as. The cluster keeps the objects once the command has made its plan and you
-have confirmed it. That must happen within sluice.remote.delete.delay.ms of the mistake.
-The cluster continues if this command is interrupted; repeat it to see the progress.
+topic, so a name that is taken needs --as. Start it within sluice.remote.delete.delay.ms of the mistake: from then on
+the cluster keeps the objects. The cluster continues if this command is interrupted; repeat it to see the progress.
 
 The default backup is the newest one from before the topic's deletion. For a topic that still exists, --dry-run lists
 the backups with the offsets that each brings back.
@@ -125,29 +124,22 @@ func (e *env) restoreTopic(c *client, o topicRestoreFlags) error {
 
 func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Report, err error) {
 	req, name := o.req, cmp.Or(o.req.As, o.req.Topic)
-	if o.dryRun || !o.yes {
-		if report, err = e.topicRestoreRequest(c, req, restore.PlanTopic); err != nil || o.dryRun {
-			return report, err
-		}
+	if o.dryRun {
+		return e.topicRestoreRequest(c, req, restore.PlanTopic)
+	}
+	if report, err = e.topicRestoreRequest(c, req, restore.HoldTopic); err != nil {
+		return report, err
 	}
 
 	var confirmed []restore.Partition
-	switch {
-	case o.yes:
-	case report.Stage != "": // It is running, so there is nothing to confirm, unless it ends meanwhile.
-		req.TopicID = report.TopicID
-	case report.Backup.Sequence == 0:
-		writeChoices(e.stderr, report, false)
-		return report, failf(exitConflict, chooseBackup, req.Topic)
-	default:
-		writeTopicRestore(e.stderr, name, report, false)
-		if _, err := e.confirmWith("The objects are kept only once you confirm. ", "restore", []string{"topic " + name}, false, false); err != nil {
-			return report, err
-		}
-		req.Backup = report.Backup.Sequence
-		confirmed = report.Partitions
+	if !o.yes {
+		confirmed, err = e.confirmTopicRestore(c, &req)
 	}
-	if report, err = e.topicRestoreRequest(c, req, restore.StartTopic); err != nil {
+	if err == nil {
+		report, err = e.topicRestoreRequest(c, req, restore.StartTopic)
+	}
+	if err != nil {
+		_, _ = e.topicRestoreRequest(c, o.req, restore.ReleaseTopic) // The hold also expires.
 		return report, err
 	}
 
@@ -163,6 +155,27 @@ func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Re
 		err = failf(exitFailed, "topic %s was restored without some records of the confirmed plan, whose objects were deleted meanwhile", name)
 	}
 	return report, err
+}
+
+// confirmTopicRestore shows the plan and asks. It returns the confirmed partitions, and ties the request to what it has shown.
+func (e *env) confirmTopicRestore(c *client, req *restore.Request) ([]restore.Partition, error) {
+	plan, err := e.topicRestoreRequest(c, *req, restore.PlanTopic)
+	switch {
+	case err != nil:
+		return nil, err
+	case plan.Stage != "": // It is running, so there is nothing to confirm, unless it ends meanwhile.
+		req.TopicID = plan.TopicID
+		return nil, nil
+	case plan.Backup.Sequence == 0:
+		writeChoices(e.stderr, plan, false)
+		return nil, failf(exitConflict, chooseBackup, req.Topic)
+	}
+
+	name := cmp.Or(req.As, req.Topic)
+	writeTopicRestore(e.stderr, name, plan, false)
+	req.Backup = plan.Backup.Sequence
+	_, err = e.confirmWith("The objects are kept for 15 minutes. ", "restore", []string{"topic " + name}, false, false)
+	return plan.Partitions, err
 }
 
 // startsLater reports whether a partition lacks the first records of its plan. Both lists are in the order of the partitions.

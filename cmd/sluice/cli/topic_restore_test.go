@@ -1,3 +1,5 @@
+//go:build synctests
+
 package cli
 
 import (
@@ -9,11 +11,11 @@ import (
 	"time"
 )
 
-// The prompt keeps no objects, so a late answer can get fewer records than it has confirmed.
-func TestTopicRestoreFailsWithoutConfirmedRecords(t *testing.T) {
+// The prompts outlast the delete delay. The objects stay until the answer, or until the hold has expired.
+func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 	isolated(t, func(t *testing.T) {
-		f := start(t, "sluice.durability=strict", "sluice.remote.url=file://"+t.TempDir(), "sluice.remote.owner.interval.ms=500",
-			"sluice.remote.delete.delay.ms=8000", "sluice.remote.upload.interval.ms=500", "log.retention.check.interval.ms=200")
+		f := start(t, "sluice.durability=strict", "sluice.remote.url=file://"+t.TempDir(), "sluice.remote.owner.interval.ms=2000",
+			"sluice.remote.delete.delay.ms=8000", "sluice.remote.upload.interval.ms=2000", "log.retention.check.interval.ms=2000")
 		f.asked = true
 		awaitOutput := func(pattern, line string) []string {
 			t.Helper()
@@ -29,27 +31,49 @@ func TestTopicRestoreFailsWithoutConfirmedRecords(t *testing.T) {
 			}
 		}
 
-		f.ok("", words("topic create orders -p 1 -c remote.storage.enable=true")...)
-		f.ok("a\nb\nc\n", words("produce orders")...)
-		backup := awaitOutput(`(?m)^(\d+) .* 0:0-3$`, "topic restore orders --dry-run")[1]
-		f.ok("", words("topic trim orders --to end --yes")...)
-		restoreAs := func(name string) string { return fmt.Sprintf("topic restore orders --backup %s --as %s", backup, name) }
-
-		answer, answering := io.Pipe()
-		late := f.background(answer, words(restoreAs("late"))...)
-		t.Cleanup(func() { _ = answering.Close() })
-		late.await("prompt", func(_, errOut string) bool { return strings.Contains(errOut, "Type yes") })
-
-		if r := f.run("yes\n", words(restoreAs("timely"))...); r.code != 0 {
-			t.Fatalf("a timely answer: exit code %d: %s", r.code, r.errOut)
+		lines := map[string]string{}
+		for _, topic := range []string{"deleted", "trimmed", "late", "declined"} {
+			f.ok("", words("topic create -p 1 -c remote.storage.enable=true "+topic)...)
+			f.ok("a\nb\nc\n", "produce", topic)
+			backup := awaitOutput(`(?m)^(\d+) .* 0:0-3$`, "topic restore --dry-run "+topic)[1]
+			lines[topic] = fmt.Sprintf("topic restore %s --backup %s --as new-%s", topic, backup, topic)
 		}
-		if out := f.ok("", words("consume timely -e")...); out != "a\nb\nc\n" {
-			t.Errorf("a timely answer restored %q", out)
+		ask := func(topic string) (answer func(string) (code int, said string)) {
+			in, out := io.Pipe()
+			asking := f.background(in, words(lines[topic])...)
+			t.Cleanup(func() { _ = out.Close() })
+			asking.await("prompt", func(_, errOut string) bool { return strings.Contains(errOut, "Type yes") })
+			return func(text string) (int, string) {
+				writeTo(out, "%s\n", text)
+				return asking.wait(), asking.errOut.String()
+			}
+		}
+		awaitLoss := func(topic string) { awaitOutput(`not restored: .*offsets 0 to 2`, lines[topic]+" --dry-run") }
+
+		f.ok("", words("topic delete deleted --yes")...)
+		f.ok("", words("topic trim trimmed late declined --to end --yes")...)
+		answers := map[string]func(string) (int, string){}
+		for topic := range lines {
+			answers[topic] = ask(topic)
+		}
+		if code, said := answers["declined"]("no"); code != exitFailed {
+			t.Errorf("no: exit code %d: %s", code, said)
+		}
+		awaitLoss("declined")
+
+		time.Sleep(time.Minute)
+		for _, topic := range []string{"deleted", "trimmed"} {
+			if code, said := answers[topic]("yes"); code != 0 {
+				t.Fatalf("%s: exit code %d: %s", topic, code, said)
+			}
+			if out := f.ok("", "consume", "-e", "new-"+topic); out != "a\nb\nc\n" {
+				t.Errorf("%s came back as %q", topic, out)
+			}
 		}
 
-		awaitOutput(`not restored: .*offsets 0 to 2`, restoreAs("other")+" --dry-run")
-		writeTo(answering, "yes\n")
-		if code, said := late.wait(), late.errOut.String(); code != exitFailed || !strings.Contains(said, "without some records of the confirmed plan") {
+		time.Sleep(14 * time.Minute)
+		awaitLoss("late")
+		if code, said := answers["late"]("yes"); code != exitFailed || !strings.Contains(said, "without some records of the confirmed plan") {
 			t.Errorf("a late answer: exit code %d: %s", code, said)
 		}
 	})

@@ -44,7 +44,7 @@ func startUploads(env *host.Env) host.Part {
 		Level:    func() feature.Level { return ctl.Image().FeatureLevel() },
 		KeepFrom: func(id kafkaproto.PartitionID) kafkaproto.Offset { return s.Backups.Load().KeepFrom(ctl.Image(), id) },
 		Aged:     func(id kafkaproto.PartitionID) tiering.Aged { return s.Backups.Load().AgedPartition(ctl.Image(), id) },
-		Pinned:   func(id kafkaproto.TopicID) bool { return ctl.Image().RestoreUsing(id) != nil },
+		Pinned:   func(id kafkaproto.TopicID) bool { return ctl.Image().KeptForRestore(id) },
 	}
 	if s.guard != nil {
 		o.Random = env.Random

@@ -45,7 +45,9 @@
 //	    topic it recreates no group.
 //	R19 Each attempt to copy a topic first commits a version, and names its manifests by that. Whatever an earlier attempt
 //	    still writes is garbage to the topic's first leader.
+//	R20 A hold keeps the backups, a live topic's objects and those of all deleted topics until its restore starts. So the
+//	    planning and the operator's confirmation may outlast the delete delay.
 //
-// A broker runs one loop for the controller's work, one for the restores of topics, one for the aged backup, and a few
+// A broker runs one loop each for the controller's work, the restores of topics, their holds and the aged backup, and a few
 // tasks while it seeds. The simulator writes backups, but runs no restore.
 package backup

@@ -236,7 +236,7 @@ func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
 	defer cancel()
 	settings := w.s.o.Config.Broker().Remote
 	expired := own.expired(img.LastBackup().Series, inherited, keepFor(settings.DeleteDelay, settings.UploadInterval))
-	if len(img.RunningTopicRestores()) > 0 { // They read their backups until they are done.
+	if len(img.RunningTopicRestores()) > 0 || len(img.RestoreHolds()) > 0 { // They read their backups until they are done.
 		return
 	}
 	for _, e := range expired[:min(len(expired), maxExpired)] {

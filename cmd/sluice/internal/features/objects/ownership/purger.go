@@ -144,7 +144,7 @@ func (p *purger) purge(ctx context.Context, due duePurge) (deleted int, refusal 
 			if p.o.Image().TopicByID(topic) != nil { // a restore has created it again
 				return 0, nil
 			}
-			if p.o.Image().RestoreUsing(topic) != nil {
+			if p.o.Image().KeptForRestore(topic) {
 				return deleted, errPinned
 			}
 			ctx, done := task.WithTimeout(ctx, p.o.Clock, requestTimeout)
