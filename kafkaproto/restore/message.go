@@ -54,6 +54,8 @@ type Request struct {
 	TopicID string `json:"topic_id,omitempty"`
 	// NoPositions restores a topic without the positions of its groups.
 	NoPositions bool `json:"no_positions,omitempty"`
+	// Hold is that of an earlier Report. ReleaseTopic then leaves a hold that another command has renewed.
+	Hold int64 `json:"hold,omitempty"`
 }
 
 // Response is the response to RestoreCluster, version 0.
@@ -77,6 +79,8 @@ type Report struct {
 	// Choices are the result of a PlanTopic that names no backup, newest first. If none of them precedes a deletion of
 	// the topic, or if its name is taken, the report has nothing else.
 	Choices []Choice `json:"choices,omitempty"`
+	// Hold is the version of the hold that HoldTopic has created. It is 0 if the objects were kept already.
+	Hold int64 `json:"hold,omitempty"`
 }
 
 // version0 implements the methods that kmsg.Request and kmsg.Response share.

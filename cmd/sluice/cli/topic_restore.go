@@ -127,7 +127,8 @@ func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Re
 	if o.dryRun {
 		return e.topicRestoreRequest(c, req, restore.PlanTopic)
 	}
-	if report, err = e.topicRestoreRequest(c, req, restore.HoldTopic); err != nil {
+	held, err := e.topicRestoreRequest(c, req, restore.HoldTopic)
+	if err != nil {
 		return report, err
 	}
 
@@ -139,7 +140,9 @@ func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Re
 		report, err = e.topicRestoreRequest(c, req, restore.StartTopic)
 	}
 	if err != nil {
-		_, _ = e.topicRestoreRequest(c, o.req, restore.ReleaseTopic) // The hold also expires.
+		if req.Hold = held.Hold; req.Hold != 0 { // An earlier command may still need its own hold.
+			_, _ = e.topicRestoreRequest(c, req, restore.ReleaseTopic) // The hold also expires.
+		}
 		return report, err
 	}
 

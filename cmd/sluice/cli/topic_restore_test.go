@@ -59,6 +59,9 @@ func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 		if code, said := answers["declined"]("no"); code != exitFailed {
 			t.Errorf("no: exit code %d: %s", code, said)
 		}
+		if r := f.run("no\n", words(lines["trimmed"])...); r.code != exitFailed { // It must leave the hold of the first command.
+			t.Errorf("no to a second command: exit code %d: %s", r.code, r.errOut)
+		}
 		awaitLoss("declined")
 
 		time.Sleep(time.Minute)

@@ -30,11 +30,14 @@ func (s *Service) handleTopic(ctx context.Context, img *meta.Image, actor audit.
 	_, held := img.RestoreHolds()[name]
 	switch {
 	case req.Action == restore.ReleaseTopic || (req.Action == restore.CancelTopic && r == nil && held):
-		return report, s.releaseHold(ctx, name, 0)
+		return report, s.releaseHold(ctx, name, req.Hold)
 	case req.Action == restore.HoldTopic && r != nil: // The request that follows joins that restore, or is refused.
 		return report, nil
 	case req.Action == restore.HoldTopic:
-		return report, s.holdTopic(ctx, actor, req.Topic, name)
+		if err = s.holdTopic(ctx, actor, req.Topic, name); err == nil && !held {
+			report.Hold = s.o.Controller.Image().RestoreHolds()[name]
+		}
+		return report, err
 	case req.Action == restore.CancelTopic && r != nil && name != req.Topic && r.Origins[0] != req.Topic:
 		return report, blockedf("the restore that creates topic %s is not one of topic %s", name, req.Topic)
 	case req.Action == restore.CancelTopic:
