@@ -50,6 +50,7 @@ func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 		}
 		awaitLoss := func(topic string) { awaitOutput(`not restored: .*offsets 0 to 2`, lines[topic]+" --dry-run") }
 
+		deletedID := awaitOutput(`(?m)^\d+ +\S+ +(\S+) `, "topic restore deleted --dry-run")[1]
 		f.ok("", words("topic delete deleted --yes")...)
 		f.ok("", words("topic trim trimmed late declined --to end --yes")...)
 		answers := map[string]func(string) (int, string){}
@@ -65,6 +66,7 @@ func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 		awaitLoss("declined")
 
 		time.Sleep(time.Minute)
+		f.failsWith("remote prune --yes --topic-id="+deletedID, exitConflict, "a restore is running")
 		for _, topic := range []string{"deleted", "trimmed"} {
 			if code, said := answers[topic]("yes"); code != 0 {
 				t.Fatalf("%s: exit code %d: %s", topic, code, said)
