@@ -67,7 +67,8 @@ func TestProduceStopsAtAFullBuffer(t *testing.T) {
 		p.e.timeout = 10 * time.Millisecond
 		value, left := make([]byte, size), 1000
 		err = p.run(&client{Client: stuck}, func() (*kgo.Record, error) {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return nil, io.EOF
 			}
 			return &kgo.Record{Topic: "orders", Value: value}, nil
