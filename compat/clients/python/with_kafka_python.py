@@ -10,7 +10,7 @@ from kafka.coordinator.assignors.sticky.sticky_assignor import StickyPartitionAs
 from kafka.errors import KafkaError
 
 from member import Member
-from scenario import CODECS, Record
+from scenario import CODECS, Record, check, eventually
 
 PATIENCE = 20
 ASSIGNORS = {"range": RangePartitionAssignor, "roundrobin": RoundRobinPartitionAssignor, "sticky": StickyPartitionAssignor}
@@ -169,7 +169,13 @@ class Joined(Member):
         super().__init__()
 
     def open(self):
+        """Waits for the topic's metadata before it joins.
+
+        Version 3.0 can join without it, and then assigns nothing and joins again. If a poll times out during that second
+        join, the consumer never completes it, and sends no more heartbeats.
+        """
         self.c = KafkaConsumer(self.topic, **self.options)
+        eventually(PATIENCE, lambda: check(self.c.partitions_for_topic(self.topic), "the topic has no partitions"))
 
     def step(self):
         got = self.c.poll(50)
