@@ -135,12 +135,25 @@ func TestLastBrokerDoesNotWaitForReplicas(t *testing.T) {
 	})
 }
 
-// TestFloodWithoutAcksIsStored exceeds what a leader accepts between two commits.
+// TestFloodWithoutAcksIsStored exceeds what a leader accepts between two commits. The leader must hold the producers back,
+// because a slow commit would otherwise make it reject their batches.
 func TestFloodWithoutAcksIsStored(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := start(t, 3, 1)
+		const accepted = 64 << 20
+		r := startLedByFirst(t)
 		before := r.epochs()
-		r.begin(lasting(9*time.Second, 10, 0, 1<<20))()
+		load := lasting(9*time.Second, 10, 0, 1<<20)
+		await := r.begin(load)
+
+		r.Poll("the leader to append the load", func() bool {
+			appended := r.written(1)
+			if ahead := appended - max(r.written(2), r.written(3)); ahead > accepted {
+				t.Fatalf("the leader is %d MiB ahead of both followers", ahead>>20)
+			}
+			return appended >= load.Records()*int64(load.RecordBytes)
+		})
+
+		await()
 		if n := r.epochs().ChangedSince(before); n > 0 {
 			t.Errorf("%d partitions have had an election", n)
 		}

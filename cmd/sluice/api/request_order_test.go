@@ -83,6 +83,31 @@ func TestRequestsTakeEffectAfterMetadataChanges(t *testing.T) {
 	}
 }
 
+func TestMetadataIsNoOlderThanAnEarlierFetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, rigOptions{quiet: true})
+		topic := r.create("t", 1)
+		fetch := &kmsg.FetchRequest{
+			Version: 4, ReplicaID: -1, MaxWaitMillis: 5000, MinBytes: 1, MaxBytes: 1000,
+			Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{PartitionMaxBytes: 1000}}}},
+		}
+		metadata := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new("u")}}}
+
+		c := r.dial()
+		c.sendAll(fetch, metadata)
+		synctest.Wait()
+
+		r.create("u", 1)
+		r.fill(topic, 0, 1, 10)
+		got := c.receiveAll(fetch, metadata)
+
+		if end := got[0].(*kmsg.FetchResponse).Topics[0].Partitions[0].HighWatermark; end != 1 {
+			t.Fatalf("the fetch shows the end %d, so it has not waited for the write", end)
+		}
+		wantCode(t, "a topic from before that write", got[1].(*kmsg.MetadataResponse).Topics[0].ErrorCode, nil)
+	})
+}
+
 func TestNothingOvertakesAChangeOfObjectStorage(t *testing.T) {
 	for action, want := range map[remotestorage.Action]ordering{
 		remotestorage.Claim:          exclusive,

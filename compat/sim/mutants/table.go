@@ -39,6 +39,11 @@ func overlap(name, condition string) mutant {
 		direct("compat/distance", "TestResponsesNeverGoBack")}
 }
 
+func (m mutant) foundBy(by detector) mutant {
+	m.by = by
+	return m
+}
+
 // guessWhere makes Metadata name the likely leader with the last epoch at once, for an entry that meets a condition.
 func guessWhere(condition string) string {
 	return `for _, t := range m.Topics {
@@ -234,7 +239,7 @@ var mutants = []mutant{
 		queues(20)},
 	overlap("ListOffsets passes a waiting Fetch", "f.ordering == readsEnds && earlier.key == 1"),
 	overlap("a Fetch passes another", "f.key == 1 && earlier.key == 1"),
-	overlap("Metadata waits for nothing", "f.key == 3"),
+	overlap("Metadata waits for nothing", "f.key == 3").foundBy(direct("cmd/sluice/api", "TestMetadataIsNoOlderThanAnEarlierFetch")),
 	overlap("InitProducerId passes a postponed read", "f.key == 22 && earlier.postponed"),
 	{"order: a write responds before its turn", "cmd/sluice/api/request_order.go", "r.place.wasFirst || !r.place.listed", "true",
 		direct("compat/distance", "TestResponsesNeverGoBack")},
