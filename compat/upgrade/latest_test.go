@@ -131,7 +131,7 @@ func (s *level5State) checkpoint() {
 
 func (s *level5State) work(jobs int) {
 	s.T.Helper()
-	s.accepted = append(s.accepted, strings.Fields(s.Sluice(fmt.Sprint("consume jobs --share -g workers -n ", jobs)))...)
+	s.accepted = append(s.accepted, s.takeJobs("jobs", "workers", jobs)...)
 }
 
 func (s *level5State) finish() {

@@ -5,7 +5,6 @@ package upgrade
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
@@ -48,7 +47,7 @@ func TestUpgradeFromLevel6(t *testing.T) {
 			state.finish()
 			f.Expect(0, "found the existing", "queue create failing -p 1")
 			f.Expect(0, `\b2 record`, "redrive dlq.failing")
-			got := strings.Fields(f.Sluice("consume failing --share -g failing -n 2"))
+			got := f.takeJobs("failing", "failing", 2)
 			if slices.Sort(got); !slices.Equal(got, []string{"0", "2"}) {
 				t.Errorf("the redriven jobs are %v, want 0 and 2", got)
 			}
