@@ -5,22 +5,24 @@ import "time"
 const (
 	// compareAfter is how long a disk must trail the followers before it is compared with them. One sync may take that long.
 	compareAfter = 5 * time.Second
-	compareFor   = time.Second
+	// backlogCompareAfter replaces it while most appends are unsynced. A round of hundreds of segments takes
+	// seconds on any disk with few operations, and shows no rate until it ends.
+	backlogCompareAfter = 3 * compareAfter
+	compareFor          = time.Second
 	// slowFactor is how many times faster than this disk a route must be.
 	slowFactor = 3
 )
 
 // comparison finds out whether this disk is much slower than those of the followers. Delays cannot tell: a throttled
 // volume just below its limit has none, and an equal one at its limit has a queue. So one route is let past the disk's
-// window for a moment, and what it commits is compared with all that the disk has synced in an equal time.
+// window for a moment, and what it commits is compared with the disk's rate for all its partitions.
 type comparison struct {
 	tickedAt time.Duration
-	appended int64 // Observation.Appended of the last tick
-	synced   int64 // the part of it that is known to be synced
+	progress
 
-	trailing   time.Duration // for how much longer the disk has trailed than not
-	since      time.Duration // when that began
-	syncedThen int64
+	trailing time.Duration // for how much longer the disk has trailed than not
+	since    time.Duration // when that began
+	before   progress      // at that time
 
 	route   *window // nil unless a comparison runs
 	until   time.Duration
@@ -28,6 +30,35 @@ type comparison struct {
 	retryAt time.Duration
 
 	slow bool
+}
+
+// progress counts the bytes of all partitions on this broker.
+type progress struct {
+	appended int64 // Observation.Appended of the last tick
+	synced   int64 // the part of it that is known to be synced
+}
+
+func (p progress) minus(earlier progress) progress {
+	return progress{appended: p.appended - earlier.appended, synced: p.synced - earlier.synced}
+}
+
+// keepsUp reports whether most appends are synced.
+func (p progress) keepsUp() bool { return p.appended < 2*p.synced }
+
+// wait returns for how long the disk must trail before a comparison.
+func (p progress) wait() time.Duration {
+	if p.keepsUp() {
+		return compareAfter
+	}
+	return backlogCompareAfter
+}
+
+// written estimates the bytes that the disk has written. If it keeps up, the running round may have written the rest.
+func (p progress) written() int64 {
+	if p.keepsUp() {
+		return max(p.synced, p.appended)
+	}
+	return p.synced
 }
 
 // FoundDiskSlow reports whether a route has proved to be much faster than this disk since the last call.
@@ -41,7 +72,7 @@ func (m *Machine) FoundDiskSlow() bool {
 func (m *Machine) compare(now time.Duration, appended int64) {
 	c := &m.comparison
 	if now-c.tickedAt > loadGap {
-		*c = comparison{synced: appended}
+		*c = comparison{progress: progress{synced: appended}}
 	}
 	c.tickedAt = now
 	c.appended = appended
@@ -51,28 +82,29 @@ func (m *Machine) compare(now time.Duration, appended int64) {
 		c.retryAt = now + min(now-m.loadSince, forgetAfter)
 	}
 
+	// Only the last seconds before a retry count, because the disk may have turned slow meanwhile.
 	route := m.heldBackRoute()
-	if route == nil {
+	if route == nil || now < c.retryAt-compareAfter {
 		c.trailing = max(c.trailing-TickEvery, 0)
 		return
 	}
 
 	if c.trailing == 0 {
 		c.since = now
-		c.syncedThen = c.synced
+		c.before = c.progress
 	}
 	c.trailing += TickEvery
-	if c.trailing < compareAfter+m.goal(now, m.disk) {
+
+	recent := c.minus(c.before)
+	if c.trailing < recent.wait()+m.goal(now, m.disk) {
 		return
 	}
 
+	rate := float64(recent.written()) / (now - c.since).Seconds()
 	c.trailing = 0
-	if now >= c.retryAt {
-		rate := float64(c.synced-c.syncedThen) / (now - c.since).Seconds()
-		c.route = route
-		c.until = now + compareFor
-		c.lacking = int64(slowFactor * rate * compareFor.Seconds())
-	}
+	c.route = route
+	c.until = now + compareFor
+	c.lacking = int64(slowFactor * rate * compareFor.Seconds())
 }
 
 // heldBackRoute returns a route whose writers wait for a disk that mostly holds committed bytes, or nil.

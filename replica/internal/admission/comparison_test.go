@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -19,6 +20,7 @@ func TestOnlyASlowDiskIsFoundSlow(t *testing.T) {
 		{"2 MiB/s", []hardware{crawling, gp3, gp3}, 1, true},
 		{"2 MiB/s, and all brokers lead", []hardware{crawling, gp3, gp3}, 6, true},
 		{"a quarter of the rate", []hardware{slowVolume, gp3, gp3}, 1, true},
+		{"a fifth of the rate, and all brokers lead", []hardware{{disk: 25 * mib, sync: ms}, gp3, gp3}, 6, true},
 		{"distant followers", []hardware{crawling, distant, distant}, 1, true},
 
 		{"equal disks", three(slowVolume), 30, false},
@@ -45,18 +47,48 @@ func TestOnlyASlowDiskIsFoundSlow(t *testing.T) {
 	}
 }
 
+// A round that syncs hundreds of segments takes seconds on a volume with few operations, and the disk then catches up.
+func TestEqualDiskWithOneLongRoundIsNotSlow(t *testing.T) {
+	throttled := hardware{disk: 60 * mib, sync: 2 * ms, burst: time.Second}
+
+	for _, clients := range []int{3, 30} {
+		for round := 4 * time.Second; round <= 10*time.Second; round += 490 * ms { // It ends at various times within a tick.
+			t.Run(fmt.Sprint(clients, " clients, ", round), func(t *testing.T) {
+				w := newWorld(1, three(throttled)...)
+				w.start(clients, client{size: 256 << 10, interval: time.Duration(clients) * 16 * ms}) // 16 MB/s
+				w.run(3 * time.Second)
+
+				delayed := w.brokers[0]
+				delayed.diskFreeAt = w.now + round
+				w.run(20 * time.Second)
+
+				if delayed.slowAt > 0 {
+					t.Errorf("found slow at %v", delayed.slowAt)
+				}
+			})
+		}
+	}
+}
+
+// The first two cases are from equal volumes of 300 IOPS, on which a route can commit 30 MiB in one second.
+func TestRunningRoundCountsForADiskThatKeepsUp(t *testing.T) {
+	for _, c := range []struct{ appended, synced, written int64 }{
+		{66 * mib, 36 * mib, 66 * mib},
+		{101 * mib, 2 * mib, 2 * mib},
+		{40 * mib, 50 * mib, 50 * mib},
+	} {
+		if got := (progress{appended: c.appended, synced: c.synced}).written(); got != c.written {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
+
 // Other partitions take four fifths of the leader's disk, so its followers are always ahead.
 func TestDiskThatIsBusyWithOtherPartitionsIsNotSlow(t *testing.T) {
 	w := newWorld(1, three(gp3)...)
 	leader := w.brokers[0]
 	w.start(1, bulk)
-
-	var other func()
-	other = func() {
-		w.write(leader, write{10 * mib, func() {}})
-		w.after(TickEvery, other)
-	}
-	other()
+	w.writeEachTick(leader, func() int64 { return 10 * mib })
 
 	comparing := 0
 	for range 1200 {
@@ -68,4 +100,48 @@ func TestDiskThatIsBusyWithOtherPartitionsIsNotSlow(t *testing.T) {
 	if leader.slowAt > 0 || comparing == 0 || comparing > 50 {
 		t.Errorf("found slow at %v, after %d ticks of comparisons", leader.slowAt, comparing)
 	}
+}
+
+// The rate of the healthy time since the last comparison must not count for the next.
+func TestDiskThatTurnsSlowDuringALongLoad(t *testing.T) {
+	for healthy := 130 * time.Second; healthy < 190*time.Second; healthy += 20 * time.Second {
+		w := newWorld(1, three(hardware{disk: 32 * mib, sync: 2 * ms})...)
+		leader := w.brokers[0]
+		w.start(1, client{size: 256 << 10})
+		w.writeEachTick(leader, func() int64 { return int64(leader.disk / 16) })
+
+		w.run(healthy)
+		leader.disk /= 4
+		w.run(80 * time.Second)
+
+		if leader.slowAt < healthy {
+			t.Errorf("slow from %v, found slow at %v", healthy, leader.slowAt)
+		}
+	}
+}
+
+// The followers are less than three times as fast as the leader, unless its running round is left out.
+func TestComparisonCountsTheRunningRound(t *testing.T) {
+	follower := hardware{disk: 85 * mib, sync: 2 * ms}
+
+	for at := 2 * time.Second; at <= 6*time.Second; at += 250 * ms {
+		w := newWorld(1, hardware{disk: 32 * mib, sync: 2 * ms}, follower, follower)
+		leader := w.brokers[0]
+		w.start(1, client{size: 256 << 10})
+		w.writeEachTick(leader, func() int64 { return 3 * mib })
+
+		w.run(at)
+		leader.diskFreeAt += 2 * time.Second
+		w.run(6 * time.Second)
+
+		if leader.slowAt > 0 {
+			t.Errorf("with a long round after %v, found slow at %v", at, leader.slowAt)
+		}
+	}
+}
+
+// writeEachTick is the load of other partitions on a broker.
+func (w *world) writeEachTick(b *broker, size func() int64) {
+	w.write(b, write{size(), func() {}})
+	w.after(TickEvery, func() { w.writeEachTick(b, size) })
 }
