@@ -32,6 +32,7 @@ var onlineActions = []action{
 	{"pause uploads", (*world).pauseUploads},
 	{"bulk load", (*world).bulkLoad},
 	{"restore copies of the topics", (*world).restoreCopies},
+	{"save the topics and write them back", (*world).writeBack},
 }
 
 // offlineActions each end a round, when the clients have stopped and the queues have a backlog.
@@ -144,10 +145,15 @@ func (w *world) restart() {
 }
 
 // kill keeps a broker down until another has taken over what it can.
-func (w *world) kill() {
+func (w *world) kill() { w.killAnd(func() {}) }
+
+// killAnd is kill, and calls a function as soon as the broker is down.
+func (w *world) killAnd(down func()) {
 	broker := w.brokers()[0]
 	w.log("killing broker %d", broker)
 	w.Brokers[broker-1].Kill()
+	down()
+
 	w.Sluice("consume -e " + letterTopic)
 	w.Start(broker)
 }

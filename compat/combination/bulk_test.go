@@ -18,5 +18,5 @@ func (w *world) bulkLoad() {
 	if err != nil || stored != load.Records() {
 		w.T.Errorf("%d of the bulk load's %d records are stored (error %v)", stored, load.Records(), err)
 	}
-	w.do("topic delete bulk --yes")
+	w.deleteTopic("bulk")
 }

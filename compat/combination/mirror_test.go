@@ -35,6 +35,22 @@ func (w *world) startMirror(brokers int) {
 	member.Sluice("mirror create standby --from " + w.Servers())
 }
 
+// deleteTopic deletes a topic that an action has created. A mirror does not copy deletions, and reports its copy until that
+// is deleted too. The commands are repeated, because brokers lift a protection at different times.
+func (w *world) deleteTopic(name string) {
+	line := "topic delete --yes " + name
+	w.log("sluice %s", line)
+	if w.standby == nil {
+		w.Await("", line)
+		return
+	}
+
+	w.standby.Await("", "topic describe "+name)
+	w.Await("", line)
+	w.standby.Await("", "topic alter "+name+" -c "+config.ProtectionKey+"=false")
+	w.standby.Await("", line)
+}
+
 var tookTheBucket = regexp.MustCompile(`sluice_replication_path_bytes_total\{path="bucket"\} [1-9]`)
 
 // stall stops the producers, consumers and queues, and with them the mirror, until health names each topic on both clusters.

@@ -31,27 +31,26 @@ func (t topic) filter() string {
 	return filter
 }
 
-// registerSchemas registers the one schema under the subject of each strategy.
-func (w *world) registerSchemas() {
+// registerSchema registers the one schema under the subject of a topic's strategy, and returns its id.
+func (w *world) registerSchema(t topic) (id int) {
 	registry, err := sr.NewClient(sr.URLs(w.RegistryURLs()...), sr.HTTPClient(process.HTTPClient(nil)))
 	w.Must(err)
-	for _, t := range w.topics {
-		if !validates(t.settings) {
-			continue
-		}
-		subject := t.name + "-value"
-		switch strings.TrimPrefix(t.settings["confluent.value.subject.name.strategy"], strategies) {
-		case "RecordNameStrategy":
-			subject = "Job"
-		case "TopicRecordNameStrategy":
-			subject = t.name + "-Job"
-		}
-		w.Eventually(func() error {
-			created, err := registry.CreateSchema(w.T.Context(), subject, sr.Schema{Type: sr.TypeJSON, Schema: jobSchema})
-			w.schemaID = created.ID
-			return err
-		})
+
+	subject := t.name + "-value"
+	switch strings.TrimPrefix(t.settings["confluent.value.subject.name.strategy"], strategies) {
+	case "RecordNameStrategy":
+		subject = "Job"
+	case "TopicRecordNameStrategy":
+		subject = t.name + "-Job"
 	}
+
+	w.Eventually(func() error {
+		created, err := registry.CreateSchema(w.T.Context(), subject, sr.Schema{Type: sr.TypeJSON, Schema: jobSchema})
+		id = created.ID
+		return err
+	})
+
+	return id
 }
 
 // jobValue returns the value of a write as JSON. A tombstone stays one.

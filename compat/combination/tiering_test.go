@@ -76,7 +76,7 @@ func (w *world) restoreCopies() {
 		copied := w.parse(w.Try("consume -e -J --read-committed " + name))
 		kept := w.parse(w.Try("consume -e -J --read-committed " + t.name))
 		w.do("topic alter " + name + " -c " + config.ProtectionKey + "=false")
-		w.Await("", "topic delete --yes "+name)
+		w.deleteTopic(name)
 
 		w.requireCopy(t, report, copied, kept)
 		found += len(copied)

@@ -85,7 +85,11 @@ func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
 	w.Healthy()
 	grantMember(w.Site, member)
 	w.do(fmt.Sprintf("topic create %s -p 1 -r %d%s", letterTopic, min(3, brokers), w.letters.words("-c ")))
-	w.registerSchemas()
+	for _, each := range w.topics {
+		if validates(each.settings) {
+			w.schemaID = w.registerSchema(each)
+		}
+	}
 	for _, g := range w.groups {
 		w.do("config set group " + g.name + g.settings.words(""))
 		w.seen[g.name] = &queueHistory{}
