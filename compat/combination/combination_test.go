@@ -76,6 +76,7 @@ func (w *world) round(online []action, offline action) {
 			a.run(w)
 			w.awaitWrites(10)
 			w.logStarts()
+			w.observeBucketPath()
 		}
 	})
 	w.Healthy()
