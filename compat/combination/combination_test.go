@@ -52,7 +52,8 @@ func (w *world) play() {
 	}
 	w.awaitRemovals(byAge, byCompaction)
 	w.startMirror(1)
-	w.round(slices.Concat(share(rounds-1), []action{{"stall everything", (*world).stall}}), action{"promote the mirror", (*world).promote})
+	before, after := []action{{"await the bucket path", (*world).awaitBucketPath}}, []action{{"stall everything", (*world).stall}}
+	w.round(slices.Concat(before, share(rounds-1), after), action{"promote the mirror", (*world).promote})
 	w.underLoad(func() { w.awaitWrites(5) })
 	w.require(w.drainQueues())
 	w.NoProblems()
@@ -76,7 +77,6 @@ func (w *world) round(online []action, offline action) {
 			a.run(w)
 			w.awaitWrites(10)
 			w.logStarts()
-			w.observeBucketPath()
 		}
 	})
 	w.Healthy()

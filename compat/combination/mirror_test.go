@@ -53,11 +53,10 @@ func (w *world) deleteTopic(name string) {
 
 var tookTheBucket = regexp.MustCompile(`sluice_replication_path_bytes_total\{path="bucket"\} [1-9]`)
 
-// observeBucketPath reports whether records have taken the bucket so far. The result is kept, because a restart resets the
-// metric, and records may go directly for minutes after a restart or an outage of the store.
-func (w *world) observeBucketPath() bool {
-	w.tookBucket = w.tookBucket || tookTheBucket.MatchString(w.GetAll("/metrics"))
-	return w.tookBucket
+// awaitBucketPath shows that replication through the bucket has resumed after the recoveries. It precedes the round's other
+// actions, because a restart resets the metric, and records may go directly for minutes after an outage of the store.
+func (w *world) awaitBucketPath() {
+	w.Poll("replication through the bucket", func() bool { return tookTheBucket.MatchString(w.GetAll("/metrics")) })
 }
 
 // stall stops the producers, consumers and queues, and with them the mirror, until health names each topic on both clusters.
@@ -65,7 +64,6 @@ func (w *world) observeBucketPath() bool {
 func (w *world) stall() {
 	w.Healthy()
 	w.standby.NoProblems()
-	w.Poll("replication through the bucket", w.observeBucketPath)
 	w.standby.store.Fail()
 	w.awaitWrites(10)
 	down := w.brokers()[1:]

@@ -46,7 +46,6 @@ type world struct {
 	schemaID     int
 	lastUploaded map[partition]int64 // before the latest recovery; -1 without an upload
 	fromBucket   int                 // how many records the audits have read below the local start
-	tookBucket   bool                // a broker has replicated through the bucket
 	lastID       atomic.Int64
 	killConsumer atomic.Bool
 
