@@ -314,6 +314,8 @@ var mutants = []mutant{
 		direct("compat/overload", "TestLeadershipLeavesASlowVolume")},
 	{"admission: one long round makes a disk slow", "replica/internal/admission/comparison.go", "return backlogCompareAfter", "return compareAfter",
 		direct("replica/internal/admission", "TestEqualDiskWithOneLongRoundIsNotSlow")},
+	{"admission: a slow disk outlasts each burst", "replica/internal/admission/comparison.go", " || now < c.suspectUntil", "",
+		direct("replica/internal/admission", "TestSlowDiskIsFoundInTheSecondBurst")},
 	{"admission: a running round does not count for its disk", "replica/internal/admission/comparison.go", "recent.written()", "recent.synced",
 		direct("replica/internal/admission", "TestComparisonCountsTheRunningRound")},
 	{"admission: any disk that trails its followers is slow", "replica/internal/admission/comparison.go", "c.lacking <= 0", "true",

@@ -8,7 +8,10 @@ const (
 	// backlogCompareAfter replaces it while most appends are unsynced. A round of hundreds of segments takes
 	// seconds on any disk with few operations, and shows no rate until it ends.
 	backlogCompareAfter = 3 * compareAfter
-	compareFor          = time.Second
+	// suspectFor is how long a disk goes without that allowance once it has used all of it. A burst may have ended by then,
+	// which leaves a route nothing to commit, so the next burst is compared while it lasts.
+	suspectFor = 5 * time.Minute
+	compareFor = time.Second
 	// slowFactor is how many times faster than this disk a route must be.
 	slowFactor = 3
 )
@@ -29,7 +32,8 @@ type comparison struct {
 	lacking int64 // what the route has yet to commit
 	retryAt time.Duration
 
-	slow bool
+	suspectUntil time.Duration // outlasts a load
+	slow         bool
 }
 
 // progress counts the bytes of all partitions on this broker.
@@ -45,20 +49,20 @@ func (p progress) minus(earlier progress) progress {
 // keepsUp reports whether most appends are synced.
 func (p progress) keepsUp() bool { return p.appended < 2*p.synced }
 
-// wait returns for how long the disk must trail before a comparison.
-func (p progress) wait() time.Duration {
-	if p.keepsUp() {
-		return compareAfter
-	}
-	return backlogCompareAfter
-}
-
 // written estimates the bytes that the disk has written. If it keeps up, the running round may have written the rest.
 func (p progress) written() int64 {
 	if p.keepsUp() {
 		return max(p.synced, p.appended)
 	}
 	return p.synced
+}
+
+// wait returns for how long the disk must trail before a comparison.
+func (c *comparison) wait(now time.Duration, recent progress) time.Duration {
+	if recent.keepsUp() || now < c.suspectUntil {
+		return compareAfter
+	}
+	return backlogCompareAfter
 }
 
 // FoundDiskSlow reports whether a route has proved to be much faster than this disk since the last call.
@@ -72,7 +76,7 @@ func (m *Machine) FoundDiskSlow() bool {
 func (m *Machine) compare(now time.Duration, appended int64) {
 	c := &m.comparison
 	if now-c.tickedAt > loadGap {
-		*c = comparison{progress: progress{synced: appended}}
+		*c = comparison{progress: progress{synced: appended}, suspectUntil: c.suspectUntil}
 	}
 	c.tickedAt = now
 	c.appended = appended
@@ -96,8 +100,12 @@ func (m *Machine) compare(now time.Duration, appended int64) {
 	c.trailing += TickEvery
 
 	recent := c.minus(c.before)
-	if c.trailing < recent.wait()+m.goal(now, m.disk) {
+	wait := c.wait(now, recent)
+	if c.trailing < wait+m.goal(now, m.disk) {
 		return
+	}
+	if wait > compareAfter {
+		c.suspectUntil = now + suspectFor
 	}
 
 	rate := float64(recent.written()) / (now - c.since).Seconds()
@@ -138,5 +146,6 @@ func (c *comparison) noteCommitted(now time.Duration, t *Ticket) {
 	if c.lacking <= 0 {
 		c.route = nil
 		c.slow = true
+		c.suspectUntil = max(c.suspectUntil, now+backlogCompareAfter) // The driver forgets a verdict that is not repeated sooner.
 	}
 }

@@ -70,6 +70,70 @@ func TestEqualDiskWithOneLongRoundIsNotSlow(t *testing.T) {
 	}
 }
 
+// The first burst ends before its comparison starts.
+func TestSlowDiskIsFoundInTheSecondBurst(t *testing.T) {
+	for _, disk := range []float64{2 * mib, 25 * mib, 30 * mib} {
+		for _, burst := range []time.Duration{7 * time.Second, 10 * time.Second} {
+			w := newWorld(1, hardware{disk: disk, sync: ms}, gp3, gp3)
+			w.start(6, client{size: 256 << 10, burst: burst})
+			w.run(time.Minute + 20*time.Second)
+
+			if w.brokers[0].slowAt == 0 || w.brokers[1].slowAt > 0 || w.brokers[2].slowAt > 0 {
+				t.Errorf("%v MiB/s, bursts of %v: found slow at %v, %v and %v", disk/mib, burst,
+					w.brokers[0].slowAt, w.brokers[1].slowAt, w.brokers[2].slowAt)
+			}
+		}
+	}
+}
+
+// A disk that was slow during one burst gets no allowance for a long round soon afterwards, but it does later.
+func TestSuspicionEnds(t *testing.T) {
+	for _, c := range []struct {
+		healthy time.Duration
+		slow    bool
+	}{{time.Minute, true}, {suspectFor, false}} {
+		w := newWorld(1, hardware{disk: 30 * mib, sync: ms}, gp3, gp3)
+		leader := w.brokers[0]
+		clients := w.start(6, client{size: 256 << 10, burst: 7 * time.Second})
+		w.run(40 * time.Second)
+
+		leader.hardware = gp3
+		for _, c := range clients {
+			c.burst = 0
+			c.interval = 48 * ms
+		}
+		w.run(c.healthy)
+		if leader.slowAt > 0 {
+			t.Fatalf("found slow at %v, before the long round", leader.slowAt)
+		}
+
+		leader.diskFreeAt = w.now + 8*time.Second
+		w.run(20 * time.Second)
+
+		if found := leader.slowAt > 0; found != c.slow {
+			t.Errorf("with a long round after %v, found slow at %v", c.healthy, leader.slowAt)
+		}
+	}
+}
+
+// The engine counts a disk as slow for 10 s after a verdict.
+func TestVerdictIsRepeatedWhileTheDiskIsSlow(t *testing.T) {
+	for _, disk := range []float64{2 * mib, 10 * mib} {
+		w := newWorld(1, hardware{disk: disk, sync: ms}, gp3, gp3)
+		slow := w.brokers[0]
+		w.start(1, client{size: 256 << 10})
+		w.run(10 * time.Second)
+
+		w.writeEachTick(slow, func() int64 { return 5 * mib })
+		for range 30 {
+			w.run(time.Second)
+			if slow.slowAt == 0 || w.now-slow.lastSlowAt > 10*time.Second {
+				t.Fatalf("%v MiB/s: at %v, the last verdict is from %v", disk/mib, w.now, slow.lastSlowAt)
+			}
+		}
+	}
+}
+
 // The first two cases are from equal volumes of 300 IOPS, on which a route can commit 30 MiB in one second.
 func TestRunningRoundCountsForADiskThatKeepsUp(t *testing.T) {
 	for _, c := range []struct{ appended, synced, written int64 }{

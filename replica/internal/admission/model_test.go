@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -47,6 +48,7 @@ type broker struct {
 	bystander  bool
 	appended   int64
 	slowAt     time.Duration // when its disk was first found slow
+	lastSlowAt time.Duration
 }
 
 type write struct {
@@ -78,6 +80,7 @@ type client struct {
 	user      string
 	size      int64
 	interval  time.Duration
+	burst     time.Duration // If set, it sends only for this long at the start of each minute.
 	partition *partition
 
 	writer Writer
@@ -139,9 +142,12 @@ func (w *world) tick(b *broker) {
 	}
 
 	b.bystander = false
-	b.machine.Tick(w.now, o)
-	if b.machine.FoundDiskSlow() && b.slowAt == 0 {
-		b.slowAt = w.now
+	if !b.machine.IsIdle() {
+		b.machine.Tick(w.now, o)
+	}
+	if b.machine.FoundDiskSlow() {
+		b.slowAt = cmp.Or(b.slowAt, w.now)
+		b.lastSlowAt = w.now
 	}
 	w.after(TickEvery, func() { w.tick(b) })
 }
@@ -176,6 +182,11 @@ func (w *world) start(n int, like client) (started []*client) {
 }
 
 func (w *world) send(c *client, sentAt time.Duration) {
+	if c.burst > 0 && w.now%time.Minute >= c.burst {
+		w.after(time.Minute-w.now%time.Minute, func() { w.send(c, w.now) })
+		return
+	}
+
 	p, m := c.partition, c.partition.leader.machine
 	t := &Ticket{
 		Owner: memory.OwnerOf("User:"+c.user, netip.Addr{}), Writer: &c.writer, Log: &p.log, Route: p.route,
