@@ -30,6 +30,7 @@ type comparison struct {
 	route   *window // nil unless a comparison runs
 	until   time.Duration
 	lacking int64 // what the route has yet to commit
+	late    bool  // it began after backlogCompareAfter
 	retryAt time.Duration
 
 	suspectUntil time.Duration // outlasts a load
@@ -82,6 +83,9 @@ func (m *Machine) compare(now time.Duration, appended int64) {
 	c.appended = appended
 
 	if c.route != nil && now >= c.until {
+		if c.late && m.queue.isEmpty() { // The load has ended, so the failure proves nothing.
+			c.suspectUntil = now + suspectFor
+		}
 		c.route = nil
 		c.retryAt = now + min(now-m.loadSince, forgetAfter)
 	}
@@ -104,9 +108,7 @@ func (m *Machine) compare(now time.Duration, appended int64) {
 	if c.trailing < wait+m.goal(now, m.disk) {
 		return
 	}
-	if wait > compareAfter {
-		c.suspectUntil = now + suspectFor
-	}
+	c.late = wait > compareAfter
 
 	rate := float64(recent.written()) / (now - c.since).Seconds()
 	c.trailing = 0
@@ -146,6 +148,6 @@ func (c *comparison) noteCommitted(now time.Duration, t *Ticket) {
 	if c.lacking <= 0 {
 		c.route = nil
 		c.slow = true
-		c.suspectUntil = max(c.suspectUntil, now+backlogCompareAfter) // The driver forgets a verdict that is not repeated sooner.
+		c.suspectUntil = now + backlogCompareAfter // The driver forgets a verdict that is not repeated sooner.
 	}
 }

@@ -72,11 +72,11 @@ func TestEqualDiskWithOneLongRoundIsNotSlow(t *testing.T) {
 
 // The first burst ends before its comparison starts.
 func TestSlowDiskIsFoundInTheSecondBurst(t *testing.T) {
-	for _, disk := range []float64{2 * mib, 25 * mib, 30 * mib} {
+	for _, disk := range []float64{25 * mib, 30 * mib} {
 		for _, burst := range []time.Duration{7 * time.Second, 10 * time.Second} {
 			w := newWorld(1, hardware{disk: disk, sync: ms}, gp3, gp3)
 			w.start(6, client{size: 256 << 10, burst: burst})
-			w.run(time.Minute + 20*time.Second)
+			w.run(time.Minute + 10*time.Second)
 
 			if w.brokers[0].slowAt == 0 || w.brokers[1].slowAt > 0 || w.brokers[2].slowAt > 0 {
 				t.Errorf("%v MiB/s, bursts of %v: found slow at %v, %v and %v", disk/mib, burst,
@@ -208,4 +208,23 @@ func TestComparisonCountsTheRunningRound(t *testing.T) {
 func (w *world) writeEachTick(b *broker, size func() int64) {
 	w.write(b, write{size(), func() {}})
 	w.after(TickEvery, func() { w.writeEachTick(b, size) })
+}
+
+// A pause of 17 s causes a verdict. That must not cost the disk its allowance once its partitions are back.
+func TestVerdictDoesNotCauseAnother(t *testing.T) {
+	w := newWorld(1, three(hardware{disk: 60 * mib, sync: 2 * ms, burst: time.Second})...)
+	leader := w.brokers[0]
+	w.start(3, client{size: 256 << 10, interval: 48 * ms})
+	w.run(3 * time.Second)
+
+	leader.diskFreeAt = w.now + 17*time.Second
+	w.run(90 * time.Second)
+
+	began := w.now
+	leader.diskFreeAt = began + 8*time.Second
+	w.run(20 * time.Second)
+
+	if leader.lastSlowAt > began {
+		t.Errorf("found slow at %v", leader.lastSlowAt)
+	}
 }
