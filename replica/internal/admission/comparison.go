@@ -83,7 +83,7 @@ func (m *Machine) compare(now time.Duration, appended int64) {
 	c.appended = appended
 
 	if c.route != nil && now >= c.until {
-		if c.late && m.queue.isEmpty() { // The load has ended, so the failure proves nothing.
+		if c.late && m.queue.isEmpty() && c.route.used == 0 { // The load has ended, so the failure proves nothing.
 			c.suspectUntil = now + suspectFor
 		}
 		c.route = nil

@@ -228,3 +228,45 @@ func TestVerdictDoesNotCauseAnother(t *testing.T) {
 		t.Errorf("found slow at %v", leader.lastSlowAt)
 	}
 }
+
+func TestOnlyAMissedBurstShortensTheWait(t *testing.T) {
+	for _, c := range []struct {
+		late    bool
+		clients int
+		want    bool
+	}{{true, 0, true}, {false, 0, false}, {true, 1, false}} {
+		w := newWorld(1, slowVolume, gp3, gp3)
+		w.start(c.clients, client{size: 256 << 10})
+		w.run(3 * time.Second)
+
+		m := w.brokers[0].machine
+		m.comparison = comparison{tickedAt: w.now, route: &window{}, until: w.now, late: c.late}
+		m.compare(w.now, 0)
+
+		if got := m.comparison.suspectUntil > w.now; got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+// The followers pause during the comparison, so the writers wait for commits and not in the queue.
+func TestLastingLoadIsNoMissedBurst(t *testing.T) {
+	w := newWorld(1, three(hardware{disk: 60 * mib, sync: 2 * ms, burst: time.Second})...)
+	leader := w.brokers[0]
+	w.start(3, client{size: 256 << 10, interval: 150 * ms})
+	w.run(3 * time.Second)
+
+	leader.diskFreeAt = w.now + 17*time.Second
+	w.run(16 * time.Second)
+	for _, b := range w.brokers[1:] {
+		b.diskFreeAt = w.now + 3*time.Second
+	}
+	w.run(time.Minute)
+
+	leader.diskFreeAt = w.now + 10*time.Second
+	w.run(20 * time.Second)
+
+	if leader.slowAt > 0 {
+		t.Errorf("found slow at %v", leader.slowAt)
+	}
+}
