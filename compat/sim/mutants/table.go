@@ -358,6 +358,6 @@ var mutants = []mutant{
 		"	if len(values) == 0 || ", "	if true || ", pairs("mirrored/lagging")},
 	{"pairs: a range that was sent unread is never verified", "cmd/sluice/api/fetch_verify.go",
 		"records.Recheck()", "nil", pairs("alone/byte")},
-	{"pairs: a standby takes the settings of any one source broker", "cmd/sluice/internal/features/mirror/agreement.go",
-		"min(2, len(brokers))", "1", pairs("mirrored/cut")},
+	{"a standby takes the settings of any one source broker", "cmd/sluice/internal/features/mirror/agreement.go",
+		"min(2, len(brokers))", "1", direct("cmd/sluice/internal/features/mirror", "TestSettingsNeedTwoBrokers")},
 }
