@@ -8,8 +8,8 @@ const (
 	// backlogCompareAfter replaces it while most appends are unsynced. A round of hundreds of segments takes
 	// seconds on any disk with few operations, and shows no rate until it ends.
 	backlogCompareAfter = 3 * compareAfter
-	// suspectFor is how long a disk goes without that allowance once it has used all of it. A burst may have ended by then,
-	// which leaves a route nothing to commit, so the next burst is compared while it lasts.
+	// suspectFor is how long a disk goes without that allowance after a burst has ended during the wait. The route then had
+	// nothing to commit, so the next burst is compared while it lasts.
 	suspectFor = 5 * time.Minute
 	compareFor = time.Second
 	// slowFactor is how many times faster than this disk a route must be.
