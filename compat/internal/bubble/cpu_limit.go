@@ -24,10 +24,17 @@ type cpuLimit struct {
 }
 
 // controlGroup is a root directory with the files of version 2 of the kernel's interface.
-type controlGroup struct{ limit atomic.Pointer[cpuLimit] }
+type controlGroup struct {
+	limit     atomic.Pointer[cpuLimit]
+	readBytes atomic.Int64 // from a Volume
+}
 
 // Open implements fs.FS.
 func (g *controlGroup) Open(name string) (fs.File, error) {
+	if name == "proc/self/io" {
+		return fstest.MapFS{name: {Data: fmt.Appendf(nil, "rchar: 0\nread_bytes: %d\n", g.readBytes.Load())}}.Open(name)
+	}
+
 	l := g.limit.Load()
 	if l == nil {
 		return nil, fs.ErrNotExist

@@ -26,6 +26,7 @@ type disk struct {
 	kill      func()
 	syncsLeft *atomic.Int64          // the sync that takes it to 0 kills the broker instead; both disks share it
 	device    atomic.Pointer[device] // nil without UseVolume
+	readBytes *atomic.Int64          // of the machine
 
 	mu        sync.RWMutex // held shared during a call
 	unmounted bool
@@ -191,6 +192,14 @@ func (f *file) WriteAt(b []byte, off int64) (int, error) {
 		time.Sleep(time.Until(done))
 	}
 	return len(b), nil
+}
+
+func (f *file) ReadAt(b []byte, off int64) (int, error) {
+	if done := f.disk.device.Load().read(f.Name(), int64(len(b))); !done.IsZero() {
+		f.disk.readBytes.Add(int64(len(b)))
+		time.Sleep(time.Until(done))
+	}
+	return f.File.ReadAt(b, off)
 }
 
 func (f *file) Truncate(n int64) error {

@@ -27,3 +27,23 @@ func SetDistances(d Distances) {
 
 	current.setRoundTrips(d.Brokers, d.Clients, far)
 }
+
+// SetLinks limits what each broker sends to all others together, in bytes per second. 0 lifts the limit.
+func SetLinks(bytesPerSecond float64) {
+	current.net.SetRates(func(from, to string) float64 {
+		if from == to || from == clients || to == clients {
+			return 0
+		}
+		return bytesPerSecond
+	})
+}
+
+// SetClientLink limits what the test's clients and commands send together, in bytes per second. It replaces SetLinks.
+func SetClientLink(bytesPerSecond float64) {
+	current.net.SetRates(func(from, _ string) float64 {
+		if from != clients {
+			return 0
+		}
+		return bytesPerSecond
+	})
+}

@@ -38,7 +38,7 @@ type machine struct {
 func (m *machine) mount(kill func(), syncsLeft *atomic.Int64) (*disk, string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d := &disk{kill: kill, syncsLeft: syncsLeft}
+	d := &disk{kill: kill, syncsLeft: syncsLeft, readBytes: &m.group.readBytes}
 	d.budget = vfs.Inject(d)
 	if m.disk != nil && m.disk.shadow != nil {
 		d.shadow = m.disk.shadow.Crash(vfs.KillCrash)

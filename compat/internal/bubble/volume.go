@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluicelog/sluice/replica/member"
 )
 
 const (
@@ -17,12 +19,18 @@ const (
 	journalBytes = 32 << 10
 	// burst is the idle time that a limit saves up.
 	burst = 50 * time.Millisecond
+	// coldBytes is the smallest read that waits for the device. Smaller ones look for a position, possibly under a mutex.
+	coldBytes = 128 << 10
 )
 
-// Volume has the limits of a cloud volume, like that of "make bench-volume". Reads are free.
+// Volume has the limits of a cloud volume, like that of "make bench-volume".
 type Volume struct {
 	BytesPerSecond, IOPS float64
 	Latency              time.Duration
+	// ColdTopic names a topic whose records are never in the page cache. All other reads are free.
+	ColdTopic string
+	// DelaysProbe makes the disk probe wait in the queue too.
+	DelaysProbe bool
 }
 
 // device serves requests in the order of their arrival. A nil device takes no time.
@@ -108,6 +116,17 @@ func (d *device) write(name string, off, n int64) (done time.Time) {
 	return done
 }
 
+// read returns when the device will have read a part of a file, or zero if it is cached.
+func (d *device) read(name string, n int64) (done time.Time) {
+	if d == nil || d.ColdTopic == "" || n < coldBytes || !strings.Contains(name, "/"+d.ColdTopic+"-") {
+		return done
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.submitLocked(n)
+}
+
 func (d *device) startWriteback(name string) (done time.Time) {
 	if d == nil {
 		return done
@@ -128,7 +147,7 @@ func (d *device) sync(name string) {
 	done := d.flushLocked(f)
 	grown := f.grown
 	f.grown = false
-	waits := mayWait(name)
+	waits := mayWait(name) || (d.DelaysProbe && strings.HasSuffix(name, member.ProbeFile))
 	if grown && !waits {
 		d.submitLocked(pageBytes)
 	}

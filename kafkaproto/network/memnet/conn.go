@@ -15,6 +15,9 @@ import (
 // window bounds the bytes that were written to one end and not yet read at the other.
 const window = 4 << 20
 
+// On a link with a rate, a connection queues at most linkTurn of bytes at a time, so that connections share it as with TCP.
+const linkTurn = 5 * time.Millisecond
+
 // packet is bytes on their way, or else the end of the stream.
 type packet struct {
 	arrival time.Time
@@ -32,6 +35,9 @@ type conn struct {
 	incoming []packet
 	unread   int
 	arrived  *time.Timer // wakes the reader for the first packet
+
+	sentBy time.Time   // when its last bytes will have left a link with a rate
+	sent   *time.Timer // wakes the writer then
 
 	readBy, writeBy deadline
 	closed, ended   bool      // ended: this end has sent the end of the stream
@@ -80,10 +86,45 @@ func (c *conn) send(p packet) {
 	if to.closed {
 		return
 	}
-	p.arrival = time.Now().Add(c.host.net.latency(c.host, to.host))
+	p.arrival = c.depart(len(p.data)).Add(c.host.net.latency(c.host, to.host))
 	if to.incoming, to.unread = append(to.incoming, p), to.unread+len(p.data); len(to.incoming) == 1 {
 		to.wakeAt(&to.arrived, p.arrival)
 	}
+}
+
+// depart returns when some more bytes will have left the host.
+func (c *conn) depart(bytes int) time.Time {
+	h, now := c.host, time.Now()
+	rate := h.net.rate(h, c.peer.host)
+	if rate == 0 {
+		return now
+	}
+
+	queue := max(h.sentBy.Sub(now), 0)
+	h.sentBy = now.Add(queue + time.Duration(float64(bytes)/rate*float64(time.Second)))
+	c.sentBy = h.sentBy
+	return c.sentBy
+}
+
+// turnBytes returns how much the connection may queue now. If that is nothing, it arranges to wake the writer.
+func (c *conn) turnBytes() int {
+	rate := c.host.net.rate(c.host, c.peer.host)
+	if rate == 0 {
+		return window
+	}
+
+	if at := c.sentBy.Add(-linkTurn); time.Now().Before(at) {
+		c.wakeAt(&c.sent, at)
+		return 0
+	}
+	return max(int(rate*linkTurn.Seconds()), 1)
+}
+
+// Unread returns the bytes that the peer has written, and that have not been read.
+func (c *conn) Unread() int {
+	c.wake.L.Lock()
+	defer c.wake.L.Unlock()
+	return c.unread
 }
 
 // hasArrived reports whether packet i can be read, and otherwise arranges to wake the reader.
@@ -176,7 +217,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 		if c.peer.closed && c.brokenAt.IsZero() && !c.host.net.isCut(c.peer.host, c.host) {
 			c.brokenAt = time.Now().Add(2 * c.host.net.latency(c.host, c.peer.host)) // The first write succeeds, and provokes a reset.
 		}
-		switch room := window - c.peer.unread; {
+		switch room := min(window-c.peer.unread, c.turnBytes()); {
 		case c.closed:
 			return n, c.fail("write", net.ErrClosed)
 		case c.writeBy.passed() && !c.host.paused:
@@ -230,7 +271,7 @@ func (c *conn) close() {
 	}
 	c.end(io.EOF)
 	c.closed, c.incoming, c.unread = true, nil, 0
-	for _, timer := range []*time.Timer{c.arrived, c.readBy.timer, c.writeBy.timer} {
+	for _, timer := range []*time.Timer{c.arrived, c.sent, c.readBy.timer, c.writeBy.timer} {
 		if timer != nil {
 			timer.Stop()
 		}

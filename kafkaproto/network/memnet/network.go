@@ -28,6 +28,7 @@ type Network struct {
 	traffic   map[[2]string]Traffic
 	lastPort  uint16
 	latencies func(from, to string) time.Duration // nil if every link has Latency
+	rates     func(from, to string) float64       // nil if no link has a limit
 }
 
 // New returns a network without hosts.
@@ -65,6 +66,19 @@ func (n *Network) SetCut(from, to string, cut bool) {
 // their way keep their time of arrival. The network calls latencies under its lock.
 func (n *Network) SetLatencies(latencies func(from, to string) time.Duration) {
 	n.change(func() { n.latencies = latencies })
+}
+
+// SetRates limits each direction between two host names to some bytes per second, or not at all with 0. The limited links of
+// a host share the time of its one interface. The network calls rates under its lock.
+func (n *Network) SetRates(rates func(from, to string) float64) {
+	n.change(func() { n.rates = rates })
+}
+
+func (n *Network) rate(from, to *Host) float64 {
+	if n.rates == nil {
+		return 0
+	}
+	return n.rates(from.name, to.name)
 }
 
 func (n *Network) latency(from, to *Host) time.Duration {
@@ -120,6 +134,7 @@ type Host struct {
 	net          *Network
 	name         string
 	paused, dead bool
+	sentBy       time.Time // when its interface will be idle
 }
 
 // Host adds a process. Cut links apply to the name, so they outlast a restart.
