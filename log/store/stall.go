@@ -73,13 +73,14 @@ func (w *stalls) look() {
 		pausedMs = max(0, now-w.lookedMs-stallEvery.Milliseconds())
 	}
 	w.lookedMs = now
+	disk := w.s.sampleDisk()
 	oldest := stall{sinceMs: now}
 	if began := w.s.committer.beganMs.Load(); began != 0 {
 		if began != w.sync.beganMs {
 			w.sync.beganMs, w.sync.sinceMs = began, began
 		}
 		w.sync.sinceMs = min(now, w.sync.sinceMs+pausedMs)
-		oldest = stall{min(now, w.sync.sinceMs+allowance(w.s.committer.Read()).Milliseconds()), "a sync"}
+		oldest = stall{min(now, w.sync.sinceMs+allowance(disk).Milliseconds()), "a sync"}
 	}
 	if w.s.mu.TryLock() { // else a log is being made
 		w.logs = w.s.logsLocked()

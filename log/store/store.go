@@ -54,9 +54,11 @@ type Options struct {
 	Gate *gate.Gate
 	// HoldsPending, if set, reports that the owners of expiry holds have not started. It then acts as a hold on every log.
 	HoldsPending func() bool
-	Cleaner      CleanerOptions
-	Scrub        ScrubOptions
-	Keys         KeyOptions
+	// DiskReads, if set, returns the bytes that the process has read from devices, past the page cache.
+	DiskReads func() int64
+	Cleaner   CleanerOptions
+	Scrub     ScrubOptions
+	Keys      KeyOptions
 	// Schemas, if set, returns the schemas with which filters, lookups and indexes read the fields of a topic.
 	Schemas func(topic string) selector.Schemas
 	// Random is the source of directory names; nil means crypto/rand.

@@ -22,7 +22,7 @@ type Machine struct {
 	BootID string
 	// WrapBucket wraps the store of sluice.remote.url, whose value it receives.
 	WrapBucket func(url string, store bucket.Store) bucket.Store
-	// ControlGroups replaces the root directory, from whose proc and sys the broker reads its CPU limit.
+	// ControlGroups replaces the root directory, from whose proc and sys the broker reads its CPU limit and its disk reads.
 	ControlGroups fs.FS
 }
 

@@ -257,6 +257,7 @@ func (n *Node) tuneStore(o *store.Options) {
 	n.dirs.avoidForeignWAL(o)
 	cfg := n.config.Broker()
 	o.BootID = cmp.Or(n.o.Machine.BootID, bootID())
+	o.DiskReads = n.o.Machine.diskReads
 	o.MaxOpenFiles, o.MaxLogs = openFiles(cfg.MaxOpenFiles, vfs.FileLimit())
 	o.PageCache = pageCache(cfg.PageCache, chosenMemoryLimit(cfg.MemoryLimit, initialGoLimit()), os.DirFS("/"))
 }

@@ -350,3 +350,12 @@ func (c *Committer) Read() Reading {
 
 	return c.meter.read(c.o.Clock.Steady())
 }
+
+// SampleOtherWork takes the bytes of the broker's reads from the disk and of its copies so far, and those of a running
+// checkpoint. It is called about once a second.
+func (c *Committer) SampleOtherWork(bytes, checkpoint int64) {
+	c.metering.Lock()
+	defer c.metering.Unlock()
+
+	c.meter.other.sample(c.o.Clock.Steady(), bytes, checkpoint)
+}

@@ -14,6 +14,8 @@ const (
 	slowSync = 30 * time.Millisecond
 	// leastRate is in bytes per second. A healthy volume is faster, also if it writes each byte twice.
 	leastRate = 8e6
+	// assumedRate applies until a round has shown the rate. A stall takes four times as long, which covers 1 MiB/s.
+	assumedRate = 2e6
 	// narrowRate is in bytes per second. Compression is several times faster, so below this rate it saves time.
 	narrowRate = 150e6
 
@@ -48,11 +50,16 @@ type Reading struct {
 	// Such a disk may have capacity left.
 	Narrow bool
 
-	// Running is how long the current round has run, and Expected what its bytes need at the recent rate, or else at leastRate.
+	// Running is how long the current round has run, and Expected what its bytes need at the recent rate, or else at assumedRate.
 	Running, Expected time.Duration
 	// SegmentAgo is the time since a round has synced a segment, if HasSegment is set. The write-ahead log may be on another disk.
 	SegmentAgo time.Duration
 	HasSegment bool
+
+	// OtherBytes counts the broker's reads from the disk and its copies. OtherFor is how far into the current round they
+	// have last advanced. A round that waits behind them is not stalled.
+	OtherBytes int64
+	OtherFor   time.Duration
 }
 
 // meter takes each commit round once, and gives every verdict on the disk that follows from them. It is pure.
@@ -67,9 +74,36 @@ type meter struct {
 	bytes, seconds float64 // decaying sums over the rounds above rateRoundBytes
 	segmentAt      time.Duration
 
+	other             otherWork
 	window            window
 	full              uint8 // a bit for each of the last windows
 	saturated, narrow verdict
+}
+
+// otherWork is what the disk does beside the appends.
+type otherWork struct {
+	sampled               bool
+	bytes                 int64
+	rate                  float64 // in bytes per second, over the last few samples
+	sampledAt, advancedAt time.Duration
+	// checkpoint is the size of the running one, and ahead that of the largest during the current round.
+	checkpoint, ahead int64
+}
+
+// sample takes the total so far, about once a second.
+func (o *otherWork) sample(now time.Duration, bytes, checkpoint int64) {
+	if o.sampled && now > o.sampledAt {
+		o.rate += (float64(bytes-o.bytes)/(now-o.sampledAt).Seconds() - o.rate) / 2
+	}
+	if bytes > o.bytes || !o.sampled {
+		o.advancedAt = now
+	}
+
+	o.sampled = true
+	o.bytes = bytes
+	o.sampledAt = now
+	o.checkpoint = checkpoint
+	o.ahead = max(o.ahead, checkpoint)
 }
 
 // window adds up the large rounds of at least meterWindow.
@@ -114,6 +148,7 @@ func (m *meter) begin(now time.Duration, appended int64) {
 	m.beganAt = now
 	m.appendedBefore = m.appended
 	m.appended = appended
+	m.other.ahead = m.other.checkpoint
 }
 
 // end takes the round that began last, once it has synced. It counts as running until finish.
@@ -153,7 +188,8 @@ func (m *meter) count(r round, bytes int64) {
 
 	total.Syncs.Count++
 	total.Syncs.Time += r.took
-	longForItsBytes := total.SyncCost < slowSync && float64(bytes) >= leastRate*r.took.Seconds()
+	longForItsBytes := float64(bytes) >= (leastRate-m.other.rate)*r.took.Seconds()
+	longForItsBytes = longForItsBytes && (total.SyncCost < slowSync || m.other.rate >= leastRate)
 	if r.took >= slowSync && !longForItsBytes {
 		total.Syncs.Slow++
 	}
@@ -240,17 +276,24 @@ func (m *meter) read(now time.Duration) Reading {
 	r.Saturated = m.saturated.holds(now)
 	r.Narrow = m.narrow.holds(now)
 	r.SegmentAgo = now - m.segmentAt
+	r.OtherBytes = m.other.bytes
 	if !m.running {
 		return r
 	}
 
 	r.Running = now - m.beganAt
+	if m.other.sampled {
+		r.OtherFor = max(m.other.advancedAt-m.beganAt, 0)
+	}
 	r.Saturated = m.saturated.holds(m.beganAt) // A round may outlast the verdict.
-	secondsPerByte := 1 / leastRate            // Without admission, the first large round can have any size.
+	secondsPerByte := 1 / assumedRate          // Without admission, the first large round can have any size.
 	if m.bytes > 0 {
 		secondsPerByte = m.seconds / m.bytes
 	}
 	seconds := float64(m.appended-m.appendedBefore) * secondsPerByte
+	if r.Saturated && m.window.rate > 0 { // A checkpoint writes no more than the rounds did, at a rate that only a full disk shows.
+		seconds += float64(m.other.ahead) / m.window.rate / 2
+	}
 	r.Expected = time.Duration(min(seconds, time.Hour.Seconds()) * float64(time.Second))
 	return r
 }

@@ -234,10 +234,10 @@ func TestRunningRoundNeedsTheTimeOfItsBytes(t *testing.T) {
 func TestFirstLargeRoundMayTakeAsLongAsOnTheSlowestVolume(t *testing.T) {
 	m := newMetered()
 	m.run(20, 1000, time.Millisecond)
-	m.start(80e6)
+	m.start(20e6)
 
 	if got := m.read(m.now + time.Second).Expected; got.Round(time.Millisecond) != 10*time.Second {
-		t.Errorf("80 MB are expected to take %v", got)
+		t.Errorf("20 MB are expected to take %v", got)
 	}
 }
 
@@ -262,5 +262,47 @@ func TestExpectedTimeCoversTheWaitsForLocks(t *testing.T) {
 func TestWriteAheadLogProvesNothingOfTheDataDisk(t *testing.T) {
 	if got := newMetered().run(10, 1000, time.Millisecond); got.HasSegment || got.ViaWAL != 10 || got.ViaSegments+got.ViaBoth > 0 {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestSyncsBehindTheBrokersOwnReadsAreNotSlow(t *testing.T) {
+	for perSecond, slow := range map[int64]bool{0: true, 100e6: false} {
+		m := newMetered()
+		for second := range int64(5) {
+			m.other.sample(m.now, second*perSecond, 0)
+			m.now += time.Second
+		}
+
+		m.run(10, 1000, 100*time.Millisecond)
+		if got := m.read(m.now).Syncs.Slow; (got > 0) != slow {
+			t.Errorf("beside %d bytes a second, %d syncs are slow", perSecond, got)
+		}
+	}
+}
+
+func TestOtherWorkCountsOnlyWhileItAdvances(t *testing.T) {
+	m := newMetered()
+	m.other.sample(m.now, 1e9, 0)
+	m.start(1000)
+
+	for second := range int64(10) {
+		m.other.sample(m.now+time.Duration(second)*time.Second, 1e9+min(second, 6)*1e6, 0)
+	}
+	if got := m.read(m.now + 10*time.Second).OtherFor; got != 6*time.Second {
+		t.Errorf("the disk has worked for %v of the round", got)
+	}
+}
+
+func TestCheckpointDelaysARoundOnlyOnAFullDisk(t *testing.T) {
+	for took, delays := range map[time.Duration]bool{time.Millisecond: false, 250 * time.Millisecond: true} {
+		m := newMetered()
+		m.run(40, 512<<10, took)
+		m.start(1000)
+		m.other.sample(m.now, 0, 16<<20)
+		m.other.sample(m.now+time.Second, 0, 0)
+
+		if got := m.read(m.now + time.Second).Expected; (got > 3*time.Second) != delays {
+			t.Errorf("after rounds of %v, the next is expected to take %v", took, got)
+		}
 	}
 }

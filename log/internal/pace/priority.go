@@ -32,6 +32,7 @@ type Priority struct {
 	fastest time.Duration // only Committed uses it
 
 	writers atomic.Int64        // that are open
+	copied  atomic.Int64        // the bytes of the steps that they have synced
 	syncing *semaphore.Weighted // the bytes of the steps that Writers are syncing
 
 	readahead struct { // of the device
@@ -69,6 +70,14 @@ func (p *Priority) Committed(took time.Duration) {
 
 // Congested reports whether commits are slow.
 func (p *Priority) Congested() bool { return p != nil && int64(p.clock.Steady()) < p.until.Load() }
+
+// Copied returns the bytes that all Writers have synced.
+func (p *Priority) Copied() int64 {
+	if p == nil {
+		return 0
+	}
+	return p.copied.Load()
+}
 
 // Do runs an operation, which must wait for its I/O.
 func (p *Priority) Do(op func()) { p.yield(maxWait, 0, op) }

@@ -73,6 +73,7 @@ func (w *Writer) finishStep(write func() error) error {
 		return err
 	}
 	p.Do(func() { w.err = w.sync() })
+	p.copied.Add(w.unsynced)
 	w.unsynced = 0
 	return w.err
 }

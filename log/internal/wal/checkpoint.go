@@ -127,6 +127,8 @@ func (l *Log) retire(f *file) error {
 	l.load.growing.Store(l.isOutgrown(f))
 	defer l.load.growing.Store(false)
 	defer l.allowed.set(0)
+	l.retiringBytes.Store(f.used())
+	defer l.retiringBytes.Store(0)
 
 	segments := f.sortedSegments()
 	filledIn := l.o.Clock.Now().Sub(f.since)
@@ -203,6 +205,7 @@ func (f *file) sortedSegments() []Segment {
 // It erases only what the use before last left beyond the last one's end. The next use overwrites the rest, so a
 // steady load writes no zeros.
 func (l *Log) prepare(f *file, size int64) error {
+	f.zeroed = &l.zeroed
 	l.maintenance.generation++
 	err := errors.Join(f.writeHeader(l.maintenance.generation, l.o.MayCompress != nil && l.o.MayCompress()),
 		f.zero(f.end, min(f.staleEnd, size)), f.zero(f.size, size))

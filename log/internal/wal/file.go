@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
@@ -27,6 +28,8 @@ type file struct {
 	full     bool      // a frame did not fit, or the next one probably will not
 	broken   bool      // a write failed
 	since    time.Time // when it became active
+
+	zeroed *atomic.Int64 // counts the zeros of both files; nil until it is prepared
 
 	limit    int64 // up to which commits may extend it; 0 unless this use has met a bulk load
 	limitFor int   // the number of segments that limit is meant for
@@ -85,8 +88,12 @@ func (f *file) zero(from, to int64) error {
 	}
 	zeros := alignedBuffer(min(zeroChunk, to-from))
 	for ; from < to; from += zeroChunk {
-		if _, err := f.WriteAt(zeros[:min(zeroChunk, to-from)], from); err != nil {
+		n, err := f.WriteAt(zeros[:min(zeroChunk, to-from)], from)
+		if err != nil {
 			return err
+		}
+		if f.zeroed != nil {
+			f.zeroed.Add(int64(n))
 		}
 	}
 	return nil

@@ -107,6 +107,7 @@ type Syncs struct {
 // Log is a write-ahead log. One goroutine at a time calls Add, Commit and Discard.
 type Log struct {
 	commits, written, saved, checkpoints, overflows, size atomic.Int64 // see Stats
+	zeroed, retiringBytes                                 atomic.Int64
 
 	o          Options
 	wake, stop chan struct{}

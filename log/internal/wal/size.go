@@ -80,6 +80,10 @@ func (l *Log) isOutgrown(f *file) bool {
 // Growing reports whether a file is being enlarged. The cost of a commit round then says nothing about the log.
 func (l *Log) Growing() bool { return l.load.growing.Load() || l.load.extending.Load() }
 
+// OtherWork returns the bytes that have been written to enlarge or erase the files, and the most that the running
+// checkpoint has to write.
+func (l *Log) OtherWork() (zeroed, checkpoint int64) { return l.zeroed.Load(), l.retiringBytes.Load() }
+
 // busyWithin is the time within which f fills up under a load that leaves no time to sync its segments one by one.
 func (f *file) busyWithin() time.Duration {
 	return min(maintainEvery*time.Duration(max(f.capacity(), usualSize)>>20)/(usualSize>>20), maxAge)
