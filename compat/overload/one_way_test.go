@@ -95,22 +95,6 @@ func TestStopStoresWhatWasWrittenWithoutAcks(t *testing.T) {
 	}
 }
 
-func TestStopFailsWithUnreplicatedRecords(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		r := start(t, 3, 1)
-		for _, b := range r.Brokers {
-			bubble.LimitDisk(b, "bulk", 1<<20)
-		}
-		leader := slices.Index(r.Brokers, r.Leader("bulk")) + 1
-
-		r.Must(lasting(time.Second, 1, 0, 16<<10).Run(t.Context(), r.Seeds(), "bulk"))
-		if r.Brokers[leader-1].Stop() == nil {
-			t.Error("the stop has reported success")
-		}
-		r.Logs(leader, "failed to store the backlog of producers with acks=0")
-	})
-}
-
 // TestLastBrokerDoesNotWaitForReplicas stops a whole cluster beside a producer with acks=0.
 func TestLastBrokerDoesNotWaitForReplicas(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
@@ -131,7 +115,7 @@ func TestLastBrokerDoesNotWaitForReplicas(t *testing.T) {
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("the stop took %v", took)
 		}
-		r.Logs(leader, "failed to store the backlog of producers with acks=0")
+		r.Logs(leader, "failed to store the backlog of producers with acks=0 or acks=1")
 	})
 }
 

@@ -52,10 +52,10 @@ var layouts = []layout{
 	},
 }
 
-// TestFaultsUnderLoad runs each fault of the drill during a bulk load, beside an application. No client may fail or stay
+// TestDrillUnderLoad runs each fault of the drill during a bulk load, beside an application. No client may fail or stay
 // stuck with admission that does not without. CI runs some cells, and compares only if a client was harmed.
 // "make soak" runs all cells both ways, with faults at several moments.
-func TestFaultsUnderLoad(t *testing.T) {
+func TestDrillUnderLoad(t *testing.T) {
 	type cell struct {
 		fault
 		layout

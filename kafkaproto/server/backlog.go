@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,8 +15,11 @@ import (
 const (
 	// maxBacklogAge bounds how far Request.EarliestSent precedes Request.Received.
 	maxBacklogAge = time.Minute
-	// maxBacklogBytes is what both ends of a connection can hold with Linux's largest default buffers, 32 and 4 MiB.
-	maxBacklogBytes = 36 << 20
+	// These are the largest default buffers of a socket on Linux. maxBacklogBytes is what both ends of a connection can hold.
+	maxReceiveBuffer, maxSendBuffer = 32 << 20, 4 << 20
+	maxBacklogBytes                 = maxReceiveBuffer + maxSendBuffer
+	// slowClient is how long CatchUp lets a reader wait for the network. That backlog is not the broker's.
+	slowClient = 2 * time.Second
 	// catchUpPoll is the interval at which CatchUp looks at the readers.
 	catchUpPoll = 10 * time.Millisecond
 )
@@ -25,16 +30,15 @@ type backlog struct {
 	oneWay    atomic.Bool  // see Conn.SetOneWay
 	received  atomic.Int64 // all bytes so far
 	catchUpTo atomic.Int64 // the value of received that covers what was written before Server.CatchUp
-	idle      idleTime
-	// silentSince is when the reader began to wait for the next byte, also within a frame. It is 0 unless it waits.
-	silentSince atomic.Int64
+	idle      idleTime     // for the first byte of a frame
+	starved   idleTime     // also counts the waits within a frame
 
 	// The reader alone uses these.
 	age    time.Duration // the longest that the next byte can have waited at agedAt
 	agedAt time.Time
 }
 
-// idleTime adds up the waits of a reader for the first byte of a frame.
+// idleTime adds up the waits of a reader for its client.
 type idleTime struct {
 	mu    sync.Mutex
 	total time.Duration
@@ -75,25 +79,17 @@ func (b *backlog) advance(now time.Time) {
 func (b *backlog) beginRead(now time.Time, betweenFrames bool) {
 	b.advance(now)
 	b.idle.set(now, betweenFrames)
-	b.silentSince.CompareAndSwap(0, now.UnixNano())
+	b.starved.set(now, true)
 }
 
 // endRead takes off the time that the reader has waited for the client.
 func (b *backlog) endRead(now time.Time, n int) {
 	b.idle.set(now, false)
-	if n > 0 {
-		b.silentSince.Store(0)
-	}
+	b.starved.set(now, false)
 
 	b.received.Add(int64(n))
 	b.age = max(b.age-now.Sub(b.agedAt), 0)
 	b.agedAt = now
-}
-
-// isSilent reports whether the client has stopped sending, as one does that is suspended or gone in the middle of a frame.
-func (b *backlog) isSilent(now time.Time) bool {
-	since := b.silentSince.Load()
-	return since != 0 && now.Sub(time.Unix(0, since)) >= slowFrame
 }
 
 func (b *backlog) isCatchingUp() bool { return b.received.Load() < b.catchUpTo.Load() }
@@ -106,35 +102,73 @@ func (r *Request) EarliestSent() time.Time { return r.Received.Add(-r.Conn.backl
 // Its frames then get memory as small ones do, and Server.CatchUp waits for it.
 func (c *Conn) SetOneWay(oneWay bool) { c.backlog.oneWay.Store(oneWay) }
 
-// CatchUp waits until the server has served all that the clients of one-way connections had written before the call. Mutes do
-// not hold that back. It returns how many connections are behind when ctx ends. Call it once, before Shutdown.
+// CatchUp waits until the server has served all that the clients of one-way connections had written before the call, unless
+// the network is what delays it. Mutes do not hold that back. It returns how many connections are behind when ctx ends.
+// Call it once, before Shutdown.
 func (s *Server) CatchUp(ctx context.Context) int {
-	lookedAt := time.Now()
-	behind := make(map[*Conn]time.Duration) // its idle time at lookedAt
+	var behind []*laggard
 	for _, c := range s.OpenConns() {
 		if c.backlog.oneWay.Load() {
-			c.backlog.catchUpTo.Store(c.backlog.received.Load() + maxBacklogBytes)
-			behind[c], _ = c.backlog.idle.read(lookedAt)
+			behind = append(behind, newLaggard(c, time.Now()))
 		}
 	}
 	close(s.catchingUp)
 
-	// A reader with a backlog is also idle for a moment between two frames, and a client without one may never pause for
-	// a whole interval. So the reader must have been idle for most of it.
 	for len(behind) > 0 && task.Sleep(ctx, clock.System, catchUpPoll) == nil {
 		now := time.Now()
-		for c, before := range behind {
-			idle, waits := c.backlog.idle.read(now)
-			behind[c] = idle
-
-			keepsUp := waits && idle-before > now.Sub(lookedAt)*3/4
-			if keepsUp || c.backlog.isSilent(now) || !c.backlog.isCatchingUp() || isClosed(c.quit) {
-				delete(behind, c)
-			}
-		}
-		lookedAt = now
+		behind = slices.DeleteFunc(behind, func(l *laggard) bool { return l.isDone(now) })
 	}
+
+	behind = slices.DeleteFunc(behind, func(l *laggard) bool { return l.c.backlog.received.Load() > l.owedTo })
 	return len(behind)
+}
+
+// laggard is a connection that CatchUp waits for.
+type laggard struct {
+	c *Conn
+	// owedTo is the value of received that covers the two sockets. CatchUp reads more if it has time, because a proxy
+	// has sockets too.
+	owedTo  int64
+	starved time.Duration // at the call
+
+	lookedAt time.Time
+	idle     time.Duration // at lookedAt
+}
+
+func newLaggard(c *Conn, now time.Time) *laggard {
+	b := &c.backlog
+	unread := unreadBytes(c.raw)
+	received := b.received.Load()
+	b.catchUpTo.Store(received + maxBacklogBytes)
+
+	l := &laggard{c: c, owedTo: received + unread + maxSendBuffer, lookedAt: now}
+	l.idle, _ = b.idle.read(now)
+	l.starved, _ = b.starved.read(now)
+	return l
+}
+
+// isDone requires that the reader has been idle for most of the interval. One with a backlog is also idle for a moment between
+// two frames, and a client without one may never pause for a whole interval.
+func (l *laggard) isDone(now time.Time) bool {
+	b := &l.c.backlog
+	idle, waits := b.idle.read(now)
+	keepsUp := waits && idle-l.idle > now.Sub(l.lookedAt)*3/4
+	l.idle = idle
+	l.lookedAt = now
+
+	starved, _ := b.starved.read(now)
+	return keepsUp || starved-l.starved >= slowClient || !b.isCatchingUp() || isClosed(l.c.quit)
+}
+
+// unreadBytes returns what waits in the receive buffer of a connection, or else the most that can.
+func unreadBytes(nc net.Conn) int64 {
+	if simulated, ok := nc.(interface{ Unread() int }); ok {
+		return int64(simulated.Unread())
+	}
+	if n, known := receiveQueue(nc); known {
+		return int64(n)
+	}
+	return maxReceiveBuffer
 }
 
 // warnUnread reports the bytes of a one-way connection that a shutdown has discarded.

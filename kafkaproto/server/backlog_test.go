@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -9,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/network/memnet"
 )
 
 // sendInBackground writes frames until they are sent or the connection is closed.
@@ -121,14 +124,16 @@ func TestCatchUpDoesNotWaitForASteadyClient(t *testing.T) {
 	})
 }
 
-func TestCatchUpWaitsWithinAFrameOnlyWhileBytesArrive(t *testing.T) {
+func TestCatchUpWaitsOnlyBrieflyForTheNetwork(t *testing.T) {
 	const size = 4 * smallFrame
 	for name, c := range map[string]struct {
 		pieces int
+		pause  time.Duration
 		served int64
 	}{
-		"a slow client":      {pieces: 4, served: 2},
-		"a suspended client": {pieces: 2, served: 1},
+		"a distant client":   {pieces: 4, pause: slowClient / 4, served: 2},
+		"a slow client":      {pieces: 4, pause: slowClient * 3 / 4, served: 1},
+		"a suspended client": {pieces: 2, pause: slowClient / 4, served: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -149,17 +154,65 @@ func TestCatchUpWaitsWithinAFrameOnlyWhileBytesArrive(t *testing.T) {
 						if _, err := client.Write(piece); err != nil {
 							t.Error(err)
 						}
-						time.Sleep(slowFrame / 2)
+						time.Sleep(c.pause)
 					}
 				})
 				synctest.Wait()
 
-				ctx, cancel := context.WithTimeout(t.Context(), 3*slowFrame)
+				ctx, cancel := context.WithTimeout(t.Context(), slowClient+time.Second)
 				defer cancel()
 				if left := s.CatchUp(ctx); left > 0 || served.Load() != c.served {
 					t.Errorf("%d connections are behind after %d requests, want none after %d", left, served.Load(), c.served)
 				}
 			})
+		})
+	}
+}
+
+// A client that keeps writing has more records than it had at the call.
+func TestCatchUpOwesOnlyWhatTheSocketsHeld(t *testing.T) {
+	const size = 1 << 20
+	for within, want := range map[time.Duration]int{3 * time.Second: 1, 20 * time.Second: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newServer(t, func(r *Request) {
+				r.Conn.SetOneWay(true)
+				time.Sleep(time.Second)
+				r.NoReply()
+				r.Recycle()
+			}, Options{})
+
+			network := memnet.New()
+			ln, err := network.Host("broker").Listen(net.ListenConfig{}, "127.0.0.1:1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			client, err := network.Host("client").Dial(t.Context(), net.Dialer{}, "127.0.0.1:1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			accepted, err := ln.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := s.ServeConn("plain", accepted); err != nil {
+				t.Fatal(err)
+			}
+
+			var sending sync.WaitGroup
+			defer sending.Wait()
+			defer func() { _ = client.Close() }()
+			sending.Go(func() {
+				for failed := error(nil); failed == nil; {
+					_, failed = client.Write(frame(make([]byte, size)))
+				}
+			})
+			time.Sleep(time.Second / 2)
+
+			ctx, cancel := context.WithTimeout(t.Context(), within)
+			defer cancel()
+			if left := s.CatchUp(ctx); left != want {
+				t.Errorf("%d connections are behind after %v, want %d", left, within, want)
+			}
 		})
 	}
 }

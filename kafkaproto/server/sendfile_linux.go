@@ -41,6 +41,22 @@ func hungUp(nc net.Conn) bool {
 	return state == unix.BPF_TCP_CLOSE_WAIT || state == unix.BPF_TCP_CLOSE
 }
 
+// receiveQueue returns the bytes that have arrived and are not read yet.
+func receiveQueue(nc net.Conn) (n int, known bool) {
+	t, ok := nc.(*net.TCPConn)
+	if !ok {
+		return 0, false
+	}
+	rc, err := t.SyscallConn()
+	if err != nil {
+		return 0, false
+	}
+
+	var failed error
+	err = rc.Control(func(fd uintptr) { n, failed = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+	return n, err == nil && failed == nil
+}
+
 // tcpState returns 0 if the state is unknown.
 func tcpState(t *net.TCPConn) (state uint8) {
 	rc, err := t.SyscallConn()

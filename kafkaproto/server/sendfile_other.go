@@ -18,6 +18,8 @@ func delivered(*net.TCPConn) bool { return false }
 
 func hungUp(net.Conn) bool { return false }
 
+func receiveQueue(net.Conn) (n int, known bool) { return 0, false }
+
 func (c *Conn) sendMore(iov [][]byte) (int64, error) {
 	bufs := net.Buffers(iov)
 	return bufs.WriteTo(c.tcp)

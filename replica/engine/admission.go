@@ -16,6 +16,12 @@ const (
 	idleAdmissionTicks = 10
 	// admittedFor is how long after its last ticket a partition's followers are watched.
 	admittedFor = 30 * time.Second
+
+	// clusterBurst is how far producers with acks=0 may run ahead of the disks and links. An election waits for several
+	// syncs, each behind that backlog. A single node has none, so singleBurst only stays below the clients' timeouts of 10 s.
+	clusterBurst, singleBurst = 2 * time.Second, 8 * time.Second
+	// stoppingBurst is what a single node can still sync once it has read its sockets.
+	stoppingBurst = 20 * time.Second
 )
 
 // admitter drives the admission machine. Its timer runs only while there are tickets. Any lock may be held when mu is taken.
@@ -23,6 +29,8 @@ type admitter struct {
 	e         *Engine
 	bystander atomic.Bool // since the last tick
 	disabled  atomic.Bool // written under mu
+	hasPeers  atomic.Bool // another broker has been up
+	stopping  atomic.Bool
 
 	mu         sync.Mutex
 	machine    *admission.Machine // nil before the first ticket
@@ -41,6 +49,7 @@ type admitted struct {
 	inFlight atomic.Bool  // the log has tickets
 	backlog  atomic.Int64 // the committed bytes that a running follower lacks
 	entries  entrySizes   // the group's lock guards it
+	unspread unspread
 
 	// admitter.mu guards these.
 	log     admission.Log
@@ -74,9 +83,7 @@ func (a *admitter) watchLocked(now time.Duration, p *Partition) *admitted {
 	if a.machine == nil {
 		a.machine = admission.New(now)
 	}
-	if a.delay > 0 {
-		a.machine.SetDelay(a.delay)
-	}
+	a.configureLocked()
 
 	s := p.admitted.Load()
 	if s == nil {
@@ -93,6 +100,28 @@ func (a *admitter) watchLocked(now time.Duration, p *Partition) *admitted {
 	return s
 }
 
+func (a *admitter) configureLocked() {
+	if a.delay > 0 {
+		a.machine.SetDelay(a.delay)
+	}
+
+	disabled := a.disabled.Load()
+	a.machine.SetDisabled(disabled)
+
+	switch {
+	case a.hasPeers.Load():
+		a.machine.SetBurst(admission.Burst{Length: clusterBurst, Lasting: disabled})
+	case a.stopping.Load():
+		a.machine.SetBurst(admission.Burst{Length: stoppingBurst, Lasting: true})
+	default:
+		a.machine.SetBurst(admission.Burst{Length: singleBurst, Lasting: disabled})
+	}
+}
+
+// PrepareStop begins a shutdown. A single node then accepts a longer backlog with acks=0, because the page cache outlasts the process and
+// a socket does not.
+func (e *Engine) PrepareStop() { e.admitter.stopping.Store(true) }
+
 // armLocked aligns the ticks with the wall clock, so that all brokers pause together.
 func (a *admitter) armLocked() {
 	a.timer = a.e.clock.AfterFunc(clock.UntilTick(a.e.clock.Now(), admission.TickEvery), a.tick)
@@ -101,7 +130,7 @@ func (a *admitter) armLocked() {
 func (a *admitter) tick() {
 	o := admission.Observation{
 		SyncCost:  a.e.store.SyncCost(),
-		Appended:  a.e.store.WALStats().Load.Bytes,
+		Appended:  a.e.store.WorkBytes(),
 		Bystander: a.bystander.Swap(false),
 		Rejoining: a.e.rejoining.hasReturned(),
 		WallMs:    clock.Stamp(a.e.clock),
@@ -117,6 +146,7 @@ func (a *admitter) tick() {
 	for _, s := range a.partitions {
 		o.Backlog += s.reviewLocked(now)
 	}
+	a.configureLocked()
 	a.machine.Tick(now, o)
 	if a.machine.FoundDiskSlow() {
 		a.e.noteSlowDisk()
@@ -142,11 +172,10 @@ func (a *admitter) tick() {
 	}
 }
 
-// reviewLocked frees the tickets that will never become durable here, or all while admission is disabled.
-// It returns the partition's backlog.
+// reviewLocked frees the tickets that will never become durable here. It returns the partition's backlog.
 func (s *admitted) reviewLocked(now time.Duration) int64 {
 	cuts := s.p.cuts.Load()
-	if cuts == s.cuts && s.p.needsTurns() && !s.a.disabled.Load() {
+	if cuts == s.cuts && s.p.needsTurns() {
 		s.advanceLocked(now) // A change between one replica and several reports nothing.
 		return s.backlog.Load()
 	}
@@ -175,12 +204,12 @@ func (p *Partition) noteDurable() {
 }
 
 func (s *admitted) advanceLocked(now time.Duration) {
-	s.a.machine.Advance(now, &s.log, s.p.log.SyncedOffset(), s.p.HighWatermark())
+	s.a.machine.Advance(now, &s.log, s.p.log.SyncedOffset(), min(s.p.HighWatermark(), s.unspread.limit()))
 	s.inFlight.Store(!s.log.IsIdle())
 }
 
 // SetAdmissionDelay sets the time that heavy writers may add to the writes of others (sluice.admission.delay.ms).
-// With 0, every Turn begins at once, and those that wait begin within 100 ms.
+// With 0, every Turn that is not one-way begins at once, and those that wait begin within 100 ms.
 func (e *Engine) SetAdmissionDelay(delay time.Duration) {
 	a := &e.admitter
 	a.mu.Lock()
@@ -188,6 +217,16 @@ func (e *Engine) SetAdmissionDelay(delay time.Duration) {
 
 	a.delay = delay
 	a.disabled.Store(delay <= 0)
+}
+
+// backlog returns how long the admitted bytes need to become durable.
+func (a *admitter) backlog() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.machine == nil {
+		return 0
+	}
+	return a.machine.Backlog(slowestSync)
 }
 
 // close ends all waits.
@@ -205,12 +244,22 @@ func (a *admitter) close() {
 }
 
 // route identifies the followers of a partition. The bucket has its own bounds, and its delay is no sign of a load.
-func (e *Engine) route(p *Partition) (route admission.Route) {
+// But those bounds reject a batch, which a one-way writer would lose, so the bucket counts as a distant follower for it.
+func (e *Engine) route(p *Partition, oneWay bool) (route admission.Route) {
 	r := p.rep.Load()
-	if r == nil || r.detoured.Load() {
+	switch {
+	case r == nil:
+		return route
+	case !r.detoured.Load():
+	case oneWay:
+		route = admission.Route{ID: 1, RoundTrip: detourTicks * tickEvery / 2}
+	default:
 		return route
 	}
 
+	if r.needsMoreThanAMajority() { // A slow follower must not hold back the partitions that can do without it.
+		route.ID += 2
+	}
 	for _, peer := range *r.peers.Load() {
 		route.ID += mixNode(peer.Node)
 		route.RoundTrip = max(route.RoundTrip, e.distances.of(peer.Node))

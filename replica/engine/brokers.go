@@ -39,6 +39,9 @@ func (e *Engine) BrokerUp(n kafkaproto.NodeID) {
 	if e.isDead(n) {
 		e.rejoining.begin(n)
 	}
+	if n != e.self {
+		e.admitter.hasPeers.Store(true)
+	}
 	e.setUp(n, true)
 }
 

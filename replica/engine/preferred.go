@@ -47,9 +47,8 @@ func (r *replicated) yields() bool {
 // firstReady returns the first of the eligible replicas that can take over now, or 0. The caller holds mu and leads.
 func (r *replicated) firstReady(replicas []Replica, eligible func(Replica) bool) uint64 {
 	for _, m := range replicas {
-		// When a whole rack shuts down, its brokers must not pass leadership to each other.
-		stopping := r.ranked.Load() && r.e.isStopping(m.Node)
-		if stopping || !eligible(m) {
+		// A stop can outlast returnTicks. And when a whole rack shuts down, its brokers must not pass leadership to each other.
+		if r.e.isStopping(m.Node) || !eligible(m) {
 			continue
 		}
 

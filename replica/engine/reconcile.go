@@ -5,7 +5,6 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/group"
 )
 
@@ -190,33 +189,6 @@ func (r *replicated) successor() uint64 {
 		}
 	})
 	return best
-}
-
-// HandOver asks others to lead the groups that this broker leads, a few at a time, and tells how many it leads still
-// that another broker could. Groups of which no other voter lives stay. Who calls it again has those asked anew that
-// nobody took. In controlled shutdown the count includes two-replica partitions that still need this broker's vote.
-func (e *Engine) HandOver() int {
-	n := 0
-	other := func(n kafkaproto.NodeID) bool { return n != e.self && e.lives(n) }
-	for _, p := range e.All() {
-		r := p.rep.Load()
-		if r != nil && r.awaitsDemotion() {
-			n++
-		}
-		if r == nil || !r.lead.Load().Leading || !slices.ContainsFunc(*r.voters.Load(), other) {
-			continue
-		}
-		n++
-		e.inTurn(r, func(g *group.Group) bool {
-			to := r.successor()
-			if to == 0 || !g.Role().Leading {
-				return false
-			}
-			g.TransferLeader(to)
-			return true
-		})
-	}
-	return n
 }
 
 // TellAgain has OnPlaced called again: what was told could not be made use of.

@@ -96,6 +96,7 @@ type replicated struct {
 	fetching  bool   // files are on their way here
 	election  election
 	failover  failover
+	departure departure
 	followers followerStates
 	spare     inbox // what a round took
 
@@ -334,6 +335,9 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 		return store.Appended{}, kafkaproto.Faultf(kerr.NotLeaderForPartition,
 			"this broker does not lead %s in epoch %d any more", r.p.tp, e)
 	}
+	if r.departure.closed {
+		return store.Appended{}, kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker is transferring the leadership of %s", r.p.tp)
+	}
 	if err := r.checkCredit(w); err != nil {
 		return store.Appended{}, err
 	}
@@ -344,6 +348,9 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 	a, err := r.g.Propose(w.b, w.o.Memory, store.AppendOptions{NowMs: w.o.NowMs, Producer: w.o.Producer, Early: !w.o.All})
 	if err == nil && !a.Duplicate {
 		r.debt.add(&r.e.credit, len(w.b), a.End)
+	}
+	if err == nil && !a.Duplicate && !w.o.All {
+		r.departure.acknowledged.Store(int64(a.End))
 	}
 	return a, err
 }
@@ -370,6 +377,7 @@ func (r *replicated) publish(out *group.Output, after *after) {
 	}
 	r.answer(out, after)
 	moved := r.countSpread(out)
+	r.noteSpread(out)
 	r.settleHandovers(after)
 	if out.Committed {
 		r.unsettled = unsettled{}
@@ -400,6 +408,7 @@ func (r *replicated) publishRoles(out *group.Output, after *after) {
 		if node, ok := r.nodes[out.Role.Leader]; ok {
 			lead.Leader = node
 		}
+		r.departure.closed = false
 		if lead.Leading {
 			r.lastAt, r.ledSince = 0, r.ticks
 			r.commits.reset(commitPoint{index: r.g.Tail(), end: out.HighWatermark})

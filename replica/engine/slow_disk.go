@@ -72,9 +72,8 @@ func (r *replicated) leaveSlowDisk() {
 		committed = min(committed, r.commits[len(r.commits)-1].index)
 	}
 
-	eligible := func(m Replica) bool { return r.mayReturnTo(m) && !e.isStopping(m.Node) }
 	trails := committed > r.progressOf(r.self).Match
-	if !trails || r.ticks < r.wayAt || r.firstReady(r.target, eligible) == 0 {
+	if !trails || r.ticks < r.wayAt || r.firstReady(r.target, r.mayReturnTo) == 0 {
 		return
 	}
 
@@ -87,7 +86,7 @@ func (r *replicated) leaveSlowDisk() {
 			return false
 		}
 
-		to := r.firstReady(r.target, eligible)
+		to := r.firstReady(r.target, r.mayReturnTo)
 		if to != 0 {
 			r.setLeftSlowDisk(true)
 			g.TransferLeader(to)

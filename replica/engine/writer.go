@@ -38,6 +38,9 @@ type TurnRequest struct {
 	Patience time.Duration
 	// Backlogged means that the broker has held back the writer since its last turn.
 	Backlogged bool
+	// OneWay means that the writer takes its records for stored once it has sent them, as with acks=0. It waits only
+	// when it is seconds ahead of the disks and links, but also while admission is disabled.
+	OneWay bool
 }
 
 // Turn is the right to append to a partition. It begins when the disk and the followers have room, and is never denied.
@@ -50,7 +53,8 @@ type Turn struct {
 
 // TakeTurn does not block. The caller must End the turn.
 func (e *Engine) TakeTurn(p *Partition, r TurnRequest) *Turn {
-	if r.Weight == 0 || e.admitter.disabled.Load() || !p.needsTurns() {
+	disabled := e.admitter.disabled.Load() && !r.OneWay
+	if r.Weight == 0 || disabled || !p.needsTurns() {
 		return nil
 	}
 
@@ -59,7 +63,7 @@ func (e *Engine) TakeTurn(p *Partition, r TurnRequest) *Turn {
 		return nil
 	}
 
-	t := &Turn{ticket: admission.Ticket{Owner: r.Owner, Writer: &r.Writer.queue, Route: e.route(p), Size: size}}
+	t := &Turn{ticket: admission.Ticket{Owner: r.Owner, Writer: &r.Writer.queue, Route: e.route(p, r.OneWay), Size: size, OneWay: r.OneWay}}
 	a := &e.admitter
 	a.mu.Lock()
 	defer a.unlock()

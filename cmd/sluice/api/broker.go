@@ -126,7 +126,6 @@ type Broker struct {
 	decisions    samples.Decisions
 	rebalances   samples.Rebalances
 	heavyWriters heavyWriters
-	unreplicated unreplicated
 	running      tasks    // woken fetches
 	conns        sync.Map // of *ClientInfo
 	draining     atomic.Bool

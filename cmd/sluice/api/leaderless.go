@@ -32,12 +32,16 @@ const (
 // electionRoundTrips is what distance adds to a change of leader: the pre-vote, the vote and the first commit.
 const electionRoundTrips = 3
 
-// atDistance extends a wait for an election between near brokers by the measured round trips.
+// maxStopWait bounds what a backlog adds to a wait, which must stay below leastProduceWait.
+const maxStopWait = 3500 * time.Millisecond
+
+// atDistance extends a wait for an election between near brokers by the measured round trips. During a broker's shutdown it
+// also adds as many syncs, because a client with few retries would otherwise give up on a busy cluster.
 func (b *Broker) atDistance(wait time.Duration) time.Duration {
 	if b.Peers == nil {
 		return wait
 	}
-	return wait + electionRoundTrips*b.Engine.LongestRoundTrip()
+	return wait + electionRoundTrips*b.Engine.LongestRoundTrip() + min(electionRoundTrips*b.Engine.StopDelay(), maxStopWait)
 }
 
 // leaderless notes since when partitions are seen without a leader.

@@ -17,31 +17,19 @@ const maxTurnWait = 25 * time.Second
 type permit struct {
 	waited bool
 	turn   *engine.Turn
-
-	// These replace turn with acks=0.
-	unreplicated *unreplicated
-	partition    *engine.Partition
-	bytes        int64
 }
 
 // end takes the offset after the batch, or 0 if it was not appended.
-func (a permit) end(offset kafkaproto.Offset) {
-	a.turn.End(offset)
-
-	u, p, bytes := a.unreplicated, a.partition, a.bytes
-	switch {
-	case u == nil:
-	case offset == 0:
-		u.free(p, bytes)
-	default:
-		p.WhenCommitted(offset, func(error) { u.free(p, bytes) })
-	}
-}
+func (a permit) end(offset kafkaproto.Offset) { a.turn.End(offset) }
 
 // awaitTurn blocks the connection's reader until a batch may be appended, so that the backlog stays in the client. A wait
 // that lasts too long ends with the append: after an error, the client's next batch could overtake this one.
 func (op *produceOp) awaitTurn(t *Topic, partition int32, records []byte, nowMs int64) permit {
 	b, r := op.b, op.r
+	if op.acks == 0 && !t.Stats.oneWay.Load() {
+		t.Stats.oneWay.Store(true)
+	}
+
 	writer := &r.Info().writer
 	weight := b.Engine.Weigh(writer, len(records), nowMs)
 	if weight == 0 {
@@ -53,17 +41,13 @@ func (op *produceOp) awaitTurn(t *Topic, partition int32, records []byte, nowMs 
 		return permit{}
 	}
 
-	if op.acks == 0 {
-		b.heavyWriters.count(r, t, weight, nowMs, false)
-		return op.awaitReplicas(p, weight)
-	}
-
 	turn := b.Engine.TakeTurn(p, engine.TurnRequest{
 		Writer:     writer,
 		Owner:      r.Conn.Owner(),
 		Weight:     weight,
 		Patience:   op.turnWait(records) - b.Clock.Now().Sub(r.Received),
 		Backlogged: r.Backlogged(),
+		OneWay:     op.acks == 0,
 	})
 	b.heavyWriters.count(r, t, weight, nowMs, turn.Waits())
 	if !turn.Waits() {
@@ -82,7 +66,8 @@ func (op *produceOp) awaitTurn(t *Topic, partition int32, records []byte, nowMs 
 // turnWait returns how long after the request's arrival a batch stops waiting. Without idempotence that is the client's
 // timeout, because a retry would store the batch twice.
 func (op *produceOp) turnWait(records []byte) time.Duration {
-	if len(records) >= batch.HeaderSize && batch.Batch(records).HasProducer() {
+	idempotent := len(records) >= batch.HeaderSize && batch.Batch(records).HasProducer()
+	if idempotent || op.acks == 0 {
 		return maxTurnWait
 	}
 

@@ -46,6 +46,8 @@ type TopicStats struct {
 	FailedProduces, FailedFetches        atomic.Int64
 	DuplicateBatches, RewrittenByRequest atomic.Int64
 	View                                 view.Stats // of a view
+
+	oneWay atomic.Bool // has had a batch with acks=0
 }
 
 // Stats is what the handlers count; the admin surface reads it.

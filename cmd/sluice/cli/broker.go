@@ -225,5 +225,8 @@ func (b *broker) stop(n *node.Node) error {
 	defer cancel()
 	err := n.Stop(ctx)
 	b.log.Info("stopped", "took_ms", time.Since(began).Milliseconds(), "clean", err == nil)
-	return err
+	if err != nil { // A timeout would otherwise get the status for an unreachable broker.
+		return &exitError{exitFailed, err}
+	}
+	return nil
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/member"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -258,8 +259,8 @@ func (n *Node) awaitLeaders(ctx context.Context) error {
 }
 
 // handOver tells the cluster that this broker stops, and has others lead what it leads. Clients are served
-// meanwhile: they are told of the new leaders.
-func (n *Node) handOver(ctx context.Context) {
+// meanwhile: they are told of the new leaders. Topics with acks=0 follow once read is closed.
+func (n *Node) handOver(ctx context.Context, read <-chan struct{}) {
 	told, before := make(chan struct{}), n.produced()
 	img, self := n.controller.Image(), n.controller.NodeID()
 	if node := img.Node(self); node == nil || len(img.Nodes()) == 1 {
@@ -280,10 +281,42 @@ func (n *Node) handOver(ctx context.Context) {
 		}
 	})
 	voting := n.votersChange(told)
-	delay := min(n.cluster.member.Load().TransferDelay(n.engine.HandOver()), handOverDelay)
-	until(ctx, handOverWithin+delay, func() bool { return n.engine.HandOver() == 0 })
+
+	var kept bool
+	n.transferLeaders(ctx, func(p *engine.Partition) bool {
+		select {
+		case <-read:
+			return false
+		default:
+			keep := n.broker.HasOneWayWriters(p)
+			kept = kept || keep
+			return keep
+		}
+	})
 	if voting {
 		n.awaitVoters(ctx)
 	}
-	n.sendAway(ctx, before)
+
+	coordinatorsLeft := clock.System.Now()
+	if kept {
+		<-read
+		n.transferLeaders(ctx, func(*engine.Partition) bool { return false })
+	}
+	n.sendAway(ctx, before, coordinatorsLeft)
+}
+
+// transferLeaders gives up after handOverWithin. That time does not run while acknowledged records wait for the followers.
+func (n *Node) transferLeaders(ctx context.Context, keep func(*engine.Partition) bool) {
+	left := n.engine.HandOverExcept(keep)
+	within := handOverWithin + min(n.cluster.member.Load().TransferDelay(left), handOverDelay)
+
+	for since := clock.System.Now(); left > 0; left = n.engine.HandOverExcept(keep) {
+		now := clock.System.Now()
+		if unreplicated, _ := n.engine.Unreplicated(); unreplicated > 0 {
+			since = now
+		}
+		if now.Sub(since) >= within || task.Sleep(ctx, clock.System, lookAgain) != nil {
+			return
+		}
+	}
 }

@@ -40,8 +40,9 @@ const (
 	// seekWithin is how long clients may look for their new coordinator here. franz-go does so a quarter of a second
 	// after it was told, and half of one later when the broker that it asked first had no answer.
 	seekWithin = time.Second
-	// toldWithin bounds the wait for members of groups: a heartbeat of each, and the time to seek.
-	toldWithin = 3500*time.Millisecond + seekWithin
+	// toldWithin bounds the wait for members of groups: a heartbeat of each, and the time to seek. A whole stop then
+	// ends within 5 s.
+	toldWithin = 3200*time.Millisecond + seekWithin
 )
 
 // produced counts the answers to Produce.
@@ -55,7 +56,7 @@ func (n *Node) produced() int64 { return n.broker.Stats.API(int16(kmsg.Produce))
 // Members of groups, and who has transactions, hear by the answer to what they ask next, a heartbeat at the latest, that
 // their coordinator is another one. Who that is they ask any broker, some time later: this one, too. franz-go tries two,
 // and hands its user an error when neither lets it in, or when it finds its coordinator's port closed.
-func (n *Node) sendAway(ctx context.Context, before int64) {
+func (n *Node) sendAway(ctx context.Context, before int64, coordinatorsLeft time.Time) {
 	began := clock.System.Now()
 	last, since := n.produced(), began
 	producers := last != before
@@ -67,8 +68,9 @@ func (n *Node) sendAway(ctx context.Context, before int64) {
 		if producers && now.Sub(since) < awayAfter && now.Sub(began) < awayWithin {
 			return false
 		}
-		silent, told := n.broker.Coordinated(began)
-		return silent == 0 && now.Sub(told) >= seekWithin || !n.cluster.member.Load().Quorum()
+		silent, told := n.broker.Coordinated(coordinatorsLeft)
+		membersKnow := silent == 0 && now.Sub(told) >= seekWithin
+		return membersKnow || now.Sub(coordinatorsLeft) >= toldWithin || !n.cluster.member.Load().Quorum()
 	})
 }
 

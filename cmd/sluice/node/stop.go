@@ -59,33 +59,55 @@ func forClients(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Until(end)/3*2)
 }
 
-// storeBacklogWithin leaves the transfer of leadership the rest of the time of forClients.
-const storeBacklogWithin = 12 * time.Second
+// A stop reads the backlog of producers with acks=0 for at most so long. In a cluster, their topics keep their leader
+// meanwhile, and must have another before a container engine kills the broker after 10 s.
+const singleBacklogWithin, clusterBacklogWithin = 12 * time.Second, 7 * time.Second
 
-// storeBacklog reads and replicates what producers with acks=0 have written. They would not send it again to the next leader.
-// It fails if the time does not suffice. A lost majority is only a warning, because the last broker of a cluster has none.
-func (n *Node) storeBacklog(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, storeBacklogWithin)
+// leave transfers the leadership, and reads what producers with acks=0 have written, because they would not send it again to
+// the next leader. It returns how many connections it has not caught up with.
+func (n *Node) leave(ctx context.Context) (unread int) {
+	hasPeers := n.cluster != nil && len(n.controller.Image().Nodes()) > 1
+	within := singleBacklogWithin
+	if hasPeers {
+		within = clusterBacklogWithin
+	}
+	reading, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 
-	connections := n.server.CatchUp(ctx)
+	n.engine.PrepareStop()
+	read := make(chan struct{})
+	go func() {
+		defer close(read)
+		unread = n.server.CatchUp(reading)
+	}()
+
+	if hasPeers {
+		n.handOver(ctx, read)
+	}
+	<-read
+	return unread
+}
+
+// storeBacklog waits for the replicas once no client writes any more, and fails if time has run out for them or for the
+// unread connections. A lost majority is only a warning, because the last broker of a cluster has none.
+func (n *Node) storeBacklog(ctx context.Context, unread int) error {
 	partitions := n.broker.AwaitReplication(ctx)
-	if connections == 0 && partitions == 0 {
+	if unread == 0 && partitions == 0 {
 		return nil
 	}
 
-	n.o.Logger.Warn("failed to store the backlog of producers with acks=0 before stopping; their records may be lost; set acks=all",
-		"unread_connections", connections, "unreplicated_partitions", partitions)
-	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("store the backlog of producers with acks=0: %w", err)
+	n.o.Logger.Warn("failed to store the backlog of producers with acks=0 or acks=1 before stopping; their records may be lost; set acks=all",
+		"unread_connections", unread, "unreplicated_partitions", partitions)
+	if unread == 0 && ctx.Err() == nil {
+		return nil
 	}
-	return nil
+	return errors.New("the time ran out for the backlog of producers with acks=0 or acks=1")
 }
 
 func (n *Node) shutdown(ctx context.Context) error {
 	var errs []error
 	step := func(what string) { n.closing.Store(&what) }
-	step("producers with acks=0")
+	step("other brokers, and producers with acks=0")
 	n.declared.close()
 	n.enter(admin.Stopping, "broker", "stopping")
 	if n.admin != nil {
@@ -93,12 +115,9 @@ func (n *Node) shutdown(ctx context.Context) error {
 	}
 	clients, cancel := forClients(ctx)
 	defer cancel()
+	var unread int
 	if n.serving {
-		errs = append(errs, n.storeBacklog(clients))
-	}
-	step("other brokers")
-	if n.cluster != nil && n.serving {
-		n.handOver(clients)
+		unread = n.leave(clients)
 	}
 	if n.cluster != nil {
 		n.cluster.inviter.Close()
@@ -118,6 +137,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 		if err := n.server.Shutdown(clients); err != nil {
 			errs = append(errs, fmt.Errorf("stop serving: %w", err))
 		}
+		step("the replicas")
+		errs = append(errs, n.storeBacklog(clients, unread))
 	}
 	if n.parts != nil {
 		errs = append(errs, n.parts.Close())

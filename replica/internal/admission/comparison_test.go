@@ -231,16 +231,17 @@ func TestVerdictDoesNotCauseAnother(t *testing.T) {
 
 func TestOnlyAMissedBurstShortensTheWait(t *testing.T) {
 	for _, c := range []struct {
-		late    bool
-		clients int
-		want    bool
-	}{{true, 0, true}, {false, 0, false}, {true, 1, false}} {
+		late        bool
+		clients     int
+		uncommitted int64
+		want        bool
+	}{{late: true, want: true}, {}, {late: true, clients: 1}, {late: true, uncommitted: mib}} {
 		w := newWorld(1, slowVolume, gp3, gp3)
 		w.start(c.clients, client{size: 256 << 10})
 		w.run(3 * time.Second)
 
 		m := w.brokers[0].machine
-		m.comparison = comparison{tickedAt: w.now, route: &window{}, until: w.now, late: c.late}
+		m.comparison = comparison{tickedAt: w.now, route: &window{used: c.uncommitted}, until: w.now, late: c.late}
 		m.compare(w.now, 0)
 
 		if got := m.comparison.suspectUntil > w.now; got != c.want {
@@ -257,7 +258,9 @@ func TestLastingLoadIsNoMissedBurst(t *testing.T) {
 	w.run(3 * time.Second)
 
 	leader.diskFreeAt = w.now + 17*time.Second
-	w.run(16 * time.Second)
+	for leader.machine.comparison.route == nil && w.now < leader.diskFreeAt {
+		w.run(step)
+	}
 	for _, b := range w.brokers[1:] {
 		b.diskFreeAt = w.now + 3*time.Second
 	}

@@ -11,6 +11,7 @@
 //	M3  Every ticket is granted by its deadline. None is ever rejected.
 //	M4  A log that does not commit leaves the window of its route, and a dropped log leaves both.
 //	M5  A disk counts as slow only after followers have committed several times its rate (comparison.go).
+//	M6  One-way tickets exceed a window only by what its resource has shown to complete within a Burst (burst.go).
 //
 // The machine is pure: it has no clock, lock or goroutine. Times are on the caller's monotonic clock.
 package admission

@@ -8,20 +8,23 @@ import (
 )
 
 const (
-	// isolateAfter is how much longer than its route's goal a log may go without a commit before it leaves that window.
-	isolateAfter = time.Second
-	// abandonAfter is when its writers stop waiting for it. They may have batches for other logs, and the leader has its
-	// own bound on what it accepts without a majority.
-	abandonAfter = 5 * time.Second
+	// A log leaves the window of its route if it goes without a commit for isolateAfter beyond the route's goal and the
+	// time that the window's bytes need. That time counts up to maxDrainTime.
+	isolateAfter, maxDrainTime = time.Second, 10 * time.Second
+	// abandonAfter is how much later its writers stop waiting for it. They may have batches for other logs, and the leader
+	// has its own bound on what it accepts without a majority.
+	abandonAfter = 4 * time.Second
 )
 
 // Log is the tickets of one partition that are appended and not yet durable. The zero value is ready.
 type Log struct {
 	unsynced, uncommitted []*Ticket // by Ticket.end
+	uncommittedBytes      int64
 
 	progressAt time.Duration // of the last commit, or of the first append after it
-	isolated   bool          // uncommitted does not count in any window
-	listed     bool          // in Machine.logs
+	isolatedAt time.Duration
+	isolated   bool // uncommitted does not count in any window
+	listed     bool // in Machine.logs
 }
 
 // IsIdle reports whether the log has no tickets.
@@ -44,6 +47,7 @@ func (m *Machine) Appended(now time.Duration, t *Ticket, end kafkaproto.Offset) 
 		l.progressAt = now
 	}
 	l.uncommitted = insertByEnd(l.uncommitted, t)
+	l.uncommittedBytes += t.Size
 	if l.isolated {
 		t.route.remove(t)
 		m.grant(now)
@@ -72,9 +76,10 @@ func (m *Machine) Advance(now time.Duration, l *Log, synced, committed kafkaprot
 	onMajority := countUpTo(l.uncommitted, committed)
 	if onMajority > 0 {
 		l.progressAt = now
-		l.setIsolated(false)
+		l.setIsolated(now, false)
 	}
 	for _, t := range l.uncommitted[:onMajority] {
+		l.uncommittedBytes -= t.Size
 		t.route.remove(t)
 		t.route.measure(now, t, m.goal(now, t.route))
 		m.comparison.noteCommitted(now, t)
@@ -88,7 +93,7 @@ func (m *Machine) Advance(now time.Duration, l *Log, synced, committed kafkaprot
 
 // Drop frees the tickets of a log that this broker cannot write any more, and grants those that wait for it.
 func (m *Machine) Drop(now time.Duration, l *Log) {
-	l.setIsolated(true)
+	l.setIsolated(now, true)
 	for _, t := range l.unsynced {
 		m.disk.remove(t)
 	}
@@ -106,29 +111,36 @@ func (m *Machine) isolateStuck(now time.Duration) {
 	})
 
 	for _, l := range m.logs {
-		if len(l.uncommitted) > 0 && now-l.progressAt > isolateAfter+m.goal(now, l.uncommitted[0].route) {
-			l.setIsolated(true)
+		if len(l.uncommitted) == 0 {
+			continue
+		}
+
+		route := l.uncommitted[0].route
+		expected := m.goal(now, route) + route.drain.timeFor(route.used, maxDrainTime)
+		if now-l.progressAt > isolateAfter+expected {
+			l.setIsolated(now, true)
 		}
 	}
 }
 
-func (l *Log) setIsolated(isolated bool) {
+func (l *Log) setIsolated(now time.Duration, isolated bool) {
 	if l.isolated == isolated {
 		return
 	}
 
 	l.isolated = isolated
+	l.isolatedAt = now
 	for _, t := range l.uncommitted {
 		if isolated {
 			t.route.remove(t)
 		} else {
-			t.route.add(t)
+			t.route.add(now, t)
 		}
 	}
 }
 
 func (l *Log) isAbandoned(now time.Duration) bool {
-	return l.isolated && now-l.progressAt > abandonAfter
+	return l.isolated && now-l.isolatedAt > abandonAfter
 }
 
 func insertByEnd(tickets []*Ticket, t *Ticket) []*Ticket {

@@ -46,6 +46,8 @@ type Ticket struct {
 	Deadline time.Duration
 	// Backlogged means that the writer has waited elsewhere since its last ticket, which earns it no credit.
 	Backlogged bool
+	// OneWay means acks=0 (burst.go).
+	OneWay bool
 	// Ready is for the caller, who finds the ticket in Granted.
 	Ready func()
 
@@ -68,7 +70,7 @@ func (t *Ticket) IsWaiting() bool { return t.waiting }
 type Observation struct {
 	// SyncCost is the duration of a sync that has few bytes.
 	SyncCost time.Duration
-	// Appended counts the bytes of all appends on this broker, also of those without a ticket.
+	// Appended counts the bytes of all appends on this broker, also of those without a ticket, and of its reads and copies.
 	Appended int64
 	// Bystander means that a writer for which Meter.IsBystander holds has written since the last tick.
 	Bystander bool
@@ -95,7 +97,10 @@ type Machine struct {
 	yielding yielding
 
 	comparison comparison
+	burst      Burst
+	flood      flood
 
+	disabled    bool
 	delay       time.Duration
 	syncCost    time.Duration
 	loadSince   time.Duration // when tickets began to wait, without a loadGap since
@@ -112,6 +117,7 @@ func New(now time.Duration) *Machine {
 		disk:   newWindow(now, 0),
 		routes: make(map[uint64]*window),
 		queue:  queue{users: make(map[memory.Owner]*user)},
+		flood:  flood{waitedAt: now - 2*loadGap},
 
 		delay:       defaultDelay,
 		waitedAt:    now - 2*loadGap,
@@ -123,12 +129,19 @@ func New(now time.Duration) *Machine {
 // SetDelay sets the time that a load may add to the writes of others. The windows follow with their next measurements.
 func (m *Machine) SetDelay(delay time.Duration) { m.delay = delay }
 
+// SetDisabled lets all but one-way tickets pass. Those that wait follow with the next tick.
+func (m *Machine) SetDisabled(disabled bool) { m.disabled = disabled }
+
+// SetBurst applies to the tickets that wait from the next tick on.
+func (m *Machine) SetBurst(b Burst) { m.burst = b }
+
 // Request reports whether a ticket is granted at once. Otherwise Granted returns it later. The caller must end each granted
 // ticket with Appended or Cancel.
 func (m *Machine) Request(now time.Duration, t *Ticket) bool {
 	t.route = m.windowOf(now, t.Route)
 	t.class = classOf(now, t)
-	if m.queue.isEmpty() && m.isReady(now, t) {
+	overtakesNobody := m.queue.isEmpty() || (t.OneWay && m.flood.waiting == 0)
+	if overtakesNobody && m.isReady(now, t) {
 		m.take(now, t)
 		return true
 	}
@@ -142,6 +155,9 @@ func (m *Machine) Request(now time.Duration, t *Ticket) bool {
 
 	if m.queue.isEmpty() {
 		m.beginWaiting(now)
+	}
+	if t.OneWay {
+		m.flood.count(now, 1)
 	}
 	m.queue.push(t)
 	m.grant(now) // Those that wait may all need another route.
@@ -208,6 +224,15 @@ func (m *Machine) Windows() (disk, route Window) {
 	return m.disk.state(), route
 }
 
+// Backlog returns the longest time that the bytes of a window need at its rate, up to a limit.
+func (m *Machine) Backlog(limit time.Duration) time.Duration {
+	longest := m.disk.drain.timeFor(m.disk.used, limit)
+	for _, w := range m.routes {
+		longest = max(longest, w.drain.timeFor(w.used, limit))
+	}
+	return longest
+}
+
 // goal returns the delay at which a window holds its resource. Raft's own window can add a second round trip.
 func (m *Machine) goal(now time.Duration, w *window) time.Duration {
 	factor := time.Duration(aloneFactor)
@@ -234,6 +259,10 @@ func (m *Machine) windowOf(now time.Duration, r Route) *window {
 
 func (m *Machine) isReady(now time.Duration, t *Ticket) bool {
 	switch {
+	case t.OneWay:
+		return m.isOneWayReady(now, t)
+	case m.disabled:
+		return true
 	case m.yielding.paused && t.route != nil, !m.disk.hasRoom() && !m.comparison.covers(now, t):
 		return false
 	case t.route == nil:
@@ -255,16 +284,16 @@ func (m *Machine) take(now time.Duration, t *Ticket) {
 	t.Writer.hasWritten = true
 	t.Writer.grantedAt = now
 	m.yielding.written += t.Size
-	m.disk.add(t)
+	m.disk.add(now, t)
 	if t.route != nil {
-		t.route.add(t)
+		t.route.add(now, t)
 	}
 }
 
 // grant serves the queue while there is room.
 func (m *Machine) grant(now time.Duration) {
 	m.countWait(now)
-	for !m.queue.isEmpty() && (m.disk.hasRoom() || m.comparison.route != nil) {
+	for !m.queue.isEmpty() && (m.disk.hasRoom() || m.comparison.route != nil || m.flood.waiting > 0 || m.disabled) {
 		t := m.queue.first(func(t *Ticket) bool { return m.isReady(now, t) })
 		if t == nil {
 			return
@@ -282,6 +311,9 @@ func (m *Machine) force(now time.Duration, match func(*Ticket) bool) {
 }
 
 func (m *Machine) serve(now time.Duration, t *Ticket) {
+	if t.OneWay {
+		m.flood.count(now, -1)
+	}
 	m.queue.serve(t)
 	m.take(now, t)
 	if t.waiting {

@@ -32,6 +32,7 @@ func (c *caller) request(t *rapid.T) {
 		Deadline: c.now + 5*time.Second,
 	}
 	ticket.Backlogged = rapid.Bool().Draw(t, "backlogged")
+	ticket.OneWay = rapid.Bool().Draw(t, "one-way")
 
 	if c.m.Request(c.now, ticket) {
 		c.granted = append(c.granted, ticket)
@@ -85,24 +86,36 @@ func (c *caller) check(t *rapid.T) {
 		}
 	}
 
-	held := make(map[*window]int64)
+	held, oneWay := make(map[*window]int64), make(map[*window]int64)
+	hold := func(w *window, ticket *Ticket) {
+		held[w] += ticket.Size
+		if ticket.OneWay {
+			oneWay[w] += ticket.Size
+		}
+	}
 	for _, ticket := range c.granted {
-		held[c.m.disk] += ticket.Size
-		held[ticket.route] += ticket.Size
+		hold(c.m.disk, ticket)
+		hold(ticket.route, ticket)
 	}
 	for i := range c.logs {
 		for _, ticket := range c.logs[i].unsynced {
-			held[c.m.disk] += ticket.Size
+			hold(c.m.disk, ticket)
 		}
+
+		var uncommitted int64
 		for _, ticket := range c.logs[i].uncommitted {
+			uncommitted += ticket.Size
 			if !c.logs[i].isolated {
-				held[ticket.route] += ticket.Size
+				hold(ticket.route, ticket)
 			}
+		}
+		if got := c.logs[i].uncommittedBytes; got != uncommitted {
+			t.Fatalf("a log counts %d of %d uncommitted bytes", got, uncommitted)
 		}
 	}
 
 	for _, w := range []*window{c.m.disk, c.m.routes[1], c.m.routes[2]} {
-		if w != nil && (w.used != held[w] || slices.Min(w.light[:]) < 0 || w.limit < minLimit) {
+		if w != nil && (w.used != held[w] || w.oneWay != oneWay[w] || slices.Min(w.light[:]) < 0 || w.limit < minLimit) {
 			t.Fatalf("the tickets have %d bytes in the window %+v", held[w], *w)
 		}
 	}
@@ -111,6 +124,7 @@ func (c *caller) check(t *rapid.T) {
 func TestWindowsMatchTheirTickets(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := &caller{m: New(0)}
+		c.m.SetBurst(Burst{Length: modelBurst})
 		t.Repeat(map[string]func(*rapid.T){
 			"request": c.request,
 			"again":   c.request,

@@ -14,6 +14,8 @@ import (
 const (
 	step = 250 * time.Microsecond
 	mib  = 1 << 20
+
+	modelBurst = 2 * time.Second
 )
 
 // hardware describes a modelled broker. Rates are in bytes per second, and a link of 0 has no limit.
@@ -81,6 +83,7 @@ type client struct {
 	size      int64
 	interval  time.Duration
 	burst     time.Duration // If set, it sends only for this long at the start of each minute.
+	oneWay    bool
 	partition *partition
 
 	writer Writer
@@ -88,12 +91,14 @@ type client struct {
 
 	committed int64
 	latencies []time.Duration
+	waits     int
 }
 
 func newWorld(seed uint64, brokers ...hardware) *world {
 	w := &world{random: rand.New(rand.NewPCG(seed, 0)), events: make(map[time.Duration][]func())}
 	for _, h := range brokers {
 		b := &broker{hardware: h, machine: New(0)}
+		b.machine.SetBurst(Burst{Length: modelBurst})
 		w.brokers = append(w.brokers, b)
 		w.after(TickEvery, func() { w.tick(b) })
 	}
@@ -108,7 +113,7 @@ func (w *world) after(d time.Duration, f func()) {
 // run forgets the clients' results, and then lets time pass.
 func (w *world) run(d time.Duration) {
 	for _, c := range w.clients {
-		c.committed, c.latencies = 0, nil
+		c.committed, c.latencies, c.waits = 0, nil, 0
 	}
 
 	for end := w.now + d; w.now < end; {
@@ -190,7 +195,7 @@ func (w *world) send(c *client, sentAt time.Duration) {
 	p, m := c.partition, c.partition.leader.machine
 	t := &Ticket{
 		Owner: memory.OwnerOf("User:"+c.user, netip.Addr{}), Writer: &c.writer, Log: &p.log, Route: p.route,
-		Size: c.size, Deadline: w.now + 25*time.Second,
+		Size: c.size, OneWay: c.oneWay, Deadline: w.now + 25*time.Second,
 	}
 	t.Ready = func() {
 		w.append(c, sentAt)
@@ -208,6 +213,7 @@ func (w *world) send(c *client, sentAt time.Duration) {
 		t.Ready()
 	} else {
 		c.meter.Waited()
+		c.waits++
 	}
 }
 

@@ -3,14 +3,14 @@ package admission
 import "time"
 
 const (
-	// initialLimit takes a slow volume well under 100 ms, and a fast one outgrows it within a few periods.
-	initialLimit = 2 << 20
-	// minLimit keeps a leader's writers going while other leaders fill its disk.
-	minLimit = 512 << 10
+	// usualLimit keeps a leader's writers going while other leaders fill its disk. It is also the first limit, which a fast
+	// volume outgrows within a few periods. A limit falls below it, down to minLimit, only if it would last more than a second.
+	usualLimit, minLimit = 512 << 10, 64 << 10
 	// initialRate is in bytes per second. The first limit of a route also covers its round trip at this rate.
 	initialRate = 32 << 20
-	// fairRate is added to each measured rate. Leaders that share a follower then converge on equal windows, as in FAST TCP.
-	fairRate = 3 << 20
+	// fairRate is added to each measured rate, up to fairFactor times that rate. Leaders that share a follower then converge
+	// on equal windows, as in FAST TCP.
+	fairRate, fairFactor = 3 << 20, 1.5
 	// minPeriod is the shortest time over which a rate is measured.
 	minPeriod = 20 * time.Millisecond
 )
@@ -20,6 +20,9 @@ type window struct {
 	limit int64
 	used  int64
 	light [classes]int64 // the parts of used that have passed the queue
+	// oneWay is the part of used with acks=0. It and the rest each have the limit, so that neither starves the other.
+	oneWay int64
+	drain  drain
 
 	roundTrip time.Duration // of a route
 	delay     time.Duration // the mean of the last period
@@ -44,11 +47,11 @@ type period struct {
 }
 
 func newWindow(now, roundTrip time.Duration) *window {
-	return &window{limit: initialLimit + int64(roundTrip.Seconds()*initialRate), usedAt: now, period: period{start: now}}
+	return &window{limit: usualLimit + int64(roundTrip.Seconds()*initialRate), usedAt: now, period: period{start: now}}
 }
 
 func (w *window) hasRoom() bool {
-	if w.used < w.limit {
+	if w.used-w.oneWay < w.limit {
 		return true
 	}
 
@@ -56,10 +59,26 @@ func (w *window) hasRoom() bool {
 	return false
 }
 
+func (w *window) hasRoomForOneWay(used int64, burst time.Duration) bool {
+	if used < w.limit {
+		return true
+	}
+
+	w.period.limited = true
+	return used < w.limit+w.drain.within(burst)
+}
+
 func (w *window) hasRoomForLight(t *Ticket) bool { return w.light[t.class] < w.limit/2 }
 
-func (w *window) add(t *Ticket) {
+func (w *window) add(now time.Duration, t *Ticket) {
+	if w.used == 0 {
+		w.drain.countedAt = now
+	}
+
 	w.used += t.Size
+	if t.OneWay {
+		w.oneWay += t.Size
+	}
 	if t.light {
 		w.light[t.class] += t.Size
 	}
@@ -67,6 +86,9 @@ func (w *window) add(t *Ticket) {
 
 func (w *window) remove(t *Ticket) {
 	w.used -= t.Size
+	if t.OneWay {
+		w.oneWay -= t.Size
+	}
 	if t.light {
 		w.light[t.class] -= t.Size
 	}
@@ -78,6 +100,7 @@ func (w *window) measure(now time.Duration, t *Ticket, goal time.Duration) {
 	p.bytes += t.Size
 	p.byteSeconds += float64(t.Size) * (now - t.grantedAt).Seconds()
 	w.usedAt = now
+	w.drain.complete(now, t.Size)
 
 	delay := time.Duration(p.byteSeconds / float64(p.bytes) * float64(time.Second))
 	elapsed := now - p.start
@@ -86,8 +109,9 @@ func (w *window) measure(now time.Duration, t *Ticket, goal time.Duration) {
 	}
 
 	rate := float64(p.bytes) / elapsed.Seconds()
-	fair := int64(fairRate * goal.Seconds())
-	next := min(max(int64(rate*goal.Seconds())+fair, w.limit/2, minLimit), 2*w.limit)
+	fair := int64(min(fairRate, fairFactor*rate) * goal.Seconds())
+	least := max(minLimit, min(int64(rate), usualLimit))
+	next := min(max(int64(rate*goal.Seconds())+fair, w.limit/2, least), 2*w.limit)
 	switch {
 	case delay > goal:
 		w.limit = min(next, w.limit+fair)

@@ -1,0 +1,88 @@
+package engine
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/group"
+)
+
+// departure is what a leader needs to stop without losing an acknowledged record.
+type departure struct {
+	// closed rejects writes until the role changes. Raft abandons a transfer after a second, and the writes before the next
+	// attempt would keep a slow successor behind. The group's lock guards it.
+	closed bool
+	// acknowledged is the offset after the last batch whose producer does not wait for the commit.
+	acknowledged atomic.Int64
+}
+
+// HandOver asks others to lead the groups that this broker leads, a few at a time, and tells how many it leads still
+// that another broker could. Groups of which no other voter lives stay. Who calls it again has those asked anew that
+// nobody took. In controlled shutdown the count includes two-replica partitions that still need this broker's vote.
+// A partition accepts no writes from the first attempt on.
+func (e *Engine) HandOver() int { return e.HandOverExcept(func(*Partition) bool { return false }) }
+
+// HandOverExcept is HandOver without some partitions, which it does not count either.
+func (e *Engine) HandOverExcept(keep func(*Partition) bool) int {
+	n := 0
+	other := func(n kafkaproto.NodeID) bool { return n != e.self && e.lives(n) }
+	for _, p := range e.All() {
+		r := p.rep.Load()
+		if r != nil && r.awaitsDemotion() {
+			n++
+		}
+		if r == nil || !r.lead.Load().Leading || !slices.ContainsFunc(*r.voters.Load(), other) || keep(p) {
+			continue
+		}
+
+		n++
+		e.inTurn(r, r.depart)
+	}
+	return n
+}
+
+// depart reports whether it has begun a transfer. The metadata log stays open, because the shutdown itself writes to it.
+func (r *replicated) depart(g *group.Group) bool {
+	to := r.successor()
+	r.departure.closed = to != 0 && g.Role().Leading && !r.managed
+	if to == 0 || !g.Role().Leading {
+		return false
+	}
+
+	g.TransferLeader(to)
+	return true
+}
+
+// Unreplicated counts the partitions with uncommitted records that this broker has accepted with acks=0 or acks=1: those that
+// it leads, and those without a leader. Another leader has already decided on its records.
+func (e *Engine) Unreplicated() (led, leaderless int) {
+	for _, p := range e.All() {
+		r := p.rep.Load()
+		if r == nil {
+			continue
+		}
+
+		end := min(kafkaproto.Offset(r.departure.acknowledged.Load()), p.LogEnd())
+		switch lead := r.lead.Load(); {
+		case end <= p.HighWatermark():
+		case lead.Leading:
+			led++
+		case lead.Leader == noNode:
+			leaderless++
+		}
+	}
+	return led, leaderless
+}
+
+// StopDelay returns how long a write now takes to become durable, or 0 unless a broker is in controlled shutdown.
+// A transfer of leadership takes several of those.
+func (e *Engine) StopDelay() time.Duration {
+	nodes := e.stopping.Load()
+	announced := nodes != nil && len(*nodes) > 0
+	if !announced && !e.admitter.stopping.Load() { // The announcement waits behind the same backlog.
+		return 0
+	}
+	return max(time.Duration(e.disk.syncTime.Load()), e.admitter.backlog())
+}
