@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/overload"
 )
@@ -141,5 +143,33 @@ func TestSlowReplicaThatWritesNeedStaysInSync(t *testing.T) {
 		if len(events.failures) > 0 {
 			t.Errorf("%d sends have failed, first with: %v", len(events.failures), events.failures[0])
 		}
+	})
+}
+
+// TestStopReadsPastABatchThatItCannotStore has the first batch of another topic in the middle of a backlog.
+func TestStopReadsPastABatchThatItCannotStore(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const records = 40
+		r := startLedByFirst(t)
+		r.Sluice("topic create orders -p 1 -r 3")
+		r.Sluice("partition move orders/0 --to 1,2,3 --wait")
+		r.Sluice("partition leader orders/0 1")
+		for _, b := range r.Brokers {
+			bubble.LimitDisk(b, "bulk", 1<<20)
+		}
+
+		producer := r.withoutAcks("bulk")
+		producer.AddConsumeTopics("orders") // The client learns its leader without a batch.
+		time.Sleep(time.Second)
+		for i := range records + 1 {
+			record := &kgo.Record{Value: make([]byte, 100_000)}
+			if i == records-2 {
+				record.Topic = "orders"
+			}
+			r.Must(producer.ProduceSync(t.Context(), record).FirstErr())
+		}
+
+		r.failedWith(1, `"unread_connections":1`)
+		r.awaitStored("bulk", records)
 	})
 }

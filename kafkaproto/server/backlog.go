@@ -28,6 +28,8 @@ const (
 // because a part of them is in the client's own socket.
 type backlog struct {
 	oneWay    atomic.Bool  // see Conn.SetOneWay
+	awaited   atomic.Bool  // by Server.CatchUp
+	dropped   atomic.Bool  // see Conn.DropFromBacklog
 	received  atomic.Int64 // all bytes so far
 	catchUpTo atomic.Int64 // the value of received that covers what was written before Server.CatchUp
 	idle      idleTime     // for the first byte of a frame
@@ -102,6 +104,16 @@ func (r *Request) EarliestSent() time.Time { return r.Received.Add(-r.Conn.backl
 // Its frames then get memory as small ones do, and Server.CatchUp waits for it.
 func (c *Conn) SetOneWay(oneWay bool) { c.backlog.oneWay.Store(oneWay) }
 
+// DropFromBacklog reports whether Server.CatchUp is waiting for the connection, which then counts as behind. A handler calls
+// it when the shutdown has made a one-way request fail. If it returns true, the connection should stay open for the later ones.
+func (c *Conn) DropFromBacklog() bool {
+	awaited := c.backlog.awaited.Load()
+	if awaited {
+		c.backlog.dropped.Store(true)
+	}
+	return awaited
+}
+
 // CatchUp waits until the server has served all that the clients of one-way connections had written before the call, unless
 // the network is what delays it. Mutes do not hold that back. It returns how many connections are behind when ctx ends.
 // Call it once, before Shutdown.
@@ -114,13 +126,29 @@ func (s *Server) CatchUp(ctx context.Context) int {
 	}
 	close(s.catchingUp)
 
-	for len(behind) > 0 && task.Sleep(ctx, clock.System, catchUpPoll) == nil {
-		now := time.Now()
-		behind = slices.DeleteFunc(behind, func(l *laggard) bool { return l.isDone(now) })
+	lost := 0
+	release := func(l *laggard, unread bool) {
+		l.c.backlog.awaited.Store(false)
+		if unread || l.c.backlog.dropped.Load() {
+			lost++
+		}
 	}
 
-	behind = slices.DeleteFunc(behind, func(l *laggard) bool { return l.c.backlog.received.Load() > l.owedTo })
-	return len(behind)
+	for len(behind) > 0 && task.Sleep(ctx, clock.System, catchUpPoll) == nil {
+		now := time.Now()
+		behind = slices.DeleteFunc(behind, func(l *laggard) bool {
+			done := l.isDone(now)
+			if done {
+				release(l, false)
+			}
+			return done
+		})
+	}
+
+	for _, l := range behind {
+		release(l, l.c.backlog.received.Load() <= l.owedTo)
+	}
+	return lost
 }
 
 // laggard is a connection that CatchUp waits for.
@@ -140,6 +168,7 @@ func newLaggard(c *Conn, now time.Time) *laggard {
 	unread := unreadBytes(c.raw)
 	received := b.received.Load()
 	b.catchUpTo.Store(received + maxBacklogBytes)
+	b.awaited.Store(true)
 
 	l := &laggard{c: c, owedTo: received + unread + maxSendBuffer, lookedAt: now}
 	l.idle, _ = b.idle.read(now)

@@ -12,22 +12,22 @@ import (
 // departure is what a leader needs to stop without losing an acknowledged record.
 type departure struct {
 	// closed rejects writes until the role changes. Raft abandons a transfer after a second, and the writes before the next
-	// attempt would keep a slow successor behind. The group's lock guards it.
-	closed bool
-	// acknowledged is the offset after the last batch whose producer does not wait for the commit.
+	// attempt would keep a slow successor behind.
+	closed atomic.Bool
+	// acknowledged is the offset after the last batch with AppendOptions.Acknowledged.
 	acknowledged atomic.Int64
 }
 
 // HandOver asks others to lead the groups that this broker leads, a few at a time, and tells how many it leads still
-// that another broker could. Groups of which no other voter lives stay. Who calls it again has those asked anew that
+// that another broker could. Groups stay whose other voters are down or stopping. Who calls it again has those asked anew that
 // nobody took. In controlled shutdown the count includes two-replica partitions that still need this broker's vote.
-// A partition accepts no writes from the first attempt on.
+// After PrepareStop, a partition accepts no writes from the first attempt on.
 func (e *Engine) HandOver() int { return e.HandOverExcept(func(*Partition) bool { return false }) }
 
 // HandOverExcept is HandOver without some partitions, which it does not count either.
 func (e *Engine) HandOverExcept(keep func(*Partition) bool) int {
 	n := 0
-	other := func(n kafkaproto.NodeID) bool { return n != e.self && e.lives(n) }
+	other := func(n kafkaproto.NodeID) bool { return n != e.self && e.lives(n) && !e.isStopping(n) }
 	for _, p := range e.All() {
 		r := p.rep.Load()
 		if r != nil && r.awaitsDemotion() {
@@ -46,18 +46,18 @@ func (e *Engine) HandOverExcept(keep func(*Partition) bool) int {
 // depart reports whether it has begun a transfer. The metadata log stays open, because the shutdown itself writes to it.
 func (r *replicated) depart(g *group.Group) bool {
 	to := r.successor()
-	r.departure.closed = to != 0 && g.Role().Leading && !r.managed
 	if to == 0 || !g.Role().Leading {
 		return false
 	}
 
+	r.departure.closed.Store(r.e.admitter.stopping.Load() && !r.managed)
 	g.TransferLeader(to)
 	return true
 }
 
-// Unreplicated counts the partitions with uncommitted records that this broker has accepted with acks=0 or acks=1: those that
-// it leads, and those without a leader. Another leader has already decided on its records.
-func (e *Engine) Unreplicated() (led, leaderless int) {
+// Unreplicated counts the partitions with uncommitted records of AppendOptions.Acknowledged: those that this broker leads,
+// closed for a transfer or still open, and those without a leader. Another leader has already decided on its records.
+func (e *Engine) Unreplicated() (closed, open, leaderless int) {
 	for _, p := range e.All() {
 		r := p.rep.Load()
 		if r == nil {
@@ -67,13 +67,15 @@ func (e *Engine) Unreplicated() (led, leaderless int) {
 		end := min(kafkaproto.Offset(r.departure.acknowledged.Load()), p.LogEnd())
 		switch lead := r.lead.Load(); {
 		case end <= p.HighWatermark():
+		case lead.Leading && r.departure.closed.Load():
+			closed++
 		case lead.Leading:
-			led++
+			open++
 		case lead.Leader == noNode:
 			leaderless++
 		}
 	}
-	return led, leaderless
+	return closed, open, leaderless
 }
 
 // StopDelay returns how long a write now takes to become durable, or 0 unless a broker is in controlled shutdown.

@@ -163,6 +163,8 @@ type AppendOptions struct {
 	Memory group.Memory
 	// Controller marks a batch of the active controller. The metadata log rejects all others.
 	Controller bool
+	// Acknowledged means that a client takes the batch for stored before its commit, so a shutdown waits for that.
+	Acknowledged bool
 }
 
 // AppendResult is what an append came to.

@@ -335,7 +335,7 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 		return store.Appended{}, kafkaproto.Faultf(kerr.NotLeaderForPartition,
 			"this broker does not lead %s in epoch %d any more", r.p.tp, e)
 	}
-	if r.departure.closed {
+	if r.departure.closed.Load() {
 		return store.Appended{}, kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker is transferring the leadership of %s", r.p.tp)
 	}
 	if err := r.checkCredit(w); err != nil {
@@ -349,7 +349,7 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 	if err == nil && !a.Duplicate {
 		r.debt.add(&r.e.credit, len(w.b), a.End)
 	}
-	if err == nil && !a.Duplicate && !w.o.All {
+	if err == nil && !a.Duplicate && w.o.Acknowledged {
 		r.departure.acknowledged.Store(int64(a.End))
 	}
 	return a, err
@@ -408,7 +408,7 @@ func (r *replicated) publishRoles(out *group.Output, after *after) {
 		if node, ok := r.nodes[out.Role.Leader]; ok {
 			lead.Leader = node
 		}
-		r.departure.closed = false
+		r.departure.closed.Store(false)
 		if lead.Leading {
 			r.lastAt, r.ledSince = 0, r.ticks
 			r.commits.reset(commitPoint{index: r.g.Tail(), end: out.HighWatermark})

@@ -171,7 +171,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	if w.err = checkStrictOrder(t, adm.Batch); w.err != nil {
 		return w
 	}
-	o := engine.AppendOptions{NowMs: now, All: op.acks == -1, More: true, Memory: op.r}
+	o := engine.AppendOptions{NowMs: now, All: op.acks == -1, Acknowledged: op.acks != -1, More: true, Memory: op.r}
 	if adm.Batch.IsTransactional() {
 		if w.err = op.txn.errs[w.p.TP()]; w.err != nil {
 			return w
@@ -336,8 +336,12 @@ func (op *produceOp) finishAppend(timeoutMs int32) {
 
 // endWithoutAcks ends a request with acks=0. Its client learns of a failure only from the closed connection.
 func (op *produceOp) endWithoutAcks() {
-	if op.failed.Load() {
+	failed := op.failed.Load()
+	if failed {
 		op.listDropped()
+	}
+
+	if failed && !op.droppedByShutdown() {
 		op.r.Close("produce with acks=0 failed")
 	} else {
 		op.r.Nothing()

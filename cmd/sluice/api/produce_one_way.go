@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -14,11 +16,25 @@ func (b *Broker) HasOneWayWriters(p *engine.Partition) bool {
 	return err == nil && t.Stats.oneWay.Load()
 }
 
+// droppedByShutdown reports whether a batch has found its partition gone while a shutdown reads the connection. That happens to
+// a topic whose first batch with acks=0 was still in the socket.
+func (op *produceOp) droppedByShutdown() bool {
+	for _, t := range op.resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.NotLeaderForPartition.Code {
+				return op.r.Conn.DropFromBacklog()
+			}
+		}
+	}
+	return false
+}
+
 // AwaitReplication waits until the records with acks=0 or acks=1 are committed. It returns how many partitions still have
 // such records when ctx ends, or when the broker leads none of them any more.
 func (b *Broker) AwaitReplication(ctx context.Context) int {
 	for {
-		led, leaderless := b.Engine.Unreplicated()
+		closed, open, leaderless := b.Engine.Unreplicated()
+		led := closed + open
 		if led == 0 || task.Sleep(ctx, b.Clock, lastRetryPause) != nil {
 			return led + leaderless
 		}

@@ -305,14 +305,14 @@ func (n *Node) handOver(ctx context.Context, read <-chan struct{}) {
 	n.sendAway(ctx, before, coordinatorsLeft)
 }
 
-// transferLeaders gives up after handOverWithin. That time does not run while acknowledged records wait for the followers.
+// transferLeaders gives up after handOverWithin. That time does not run while a transfer waits for acknowledged records.
 func (n *Node) transferLeaders(ctx context.Context, keep func(*engine.Partition) bool) {
 	left := n.engine.HandOverExcept(keep)
 	within := handOverWithin + min(n.cluster.member.Load().TransferDelay(left), handOverDelay)
 
 	for since := clock.System.Now(); left > 0; left = n.engine.HandOverExcept(keep) {
 		now := clock.System.Now()
-		if unreplicated, _ := n.engine.Unreplicated(); unreplicated > 0 {
+		if closed, _, _ := n.engine.Unreplicated(); closed > 0 {
 			since = now
 		}
 		if now.Sub(since) >= within || task.Sleep(ctx, clock.System, lookAgain) != nil {

@@ -97,12 +97,18 @@ func (w *writeWatch) problems() (all []host.Problem) {
 		return all
 	}
 
+	remedy := `see its effect with "sluice cluster latency"; use a faster volume, or move other load off it`
+	if len(w.n.controller.Image().Nodes()) > 1 {
+		remedy += fmt.Sprintf(`; to move its leaders and replicas, run "sluice config set broker %d sluice.broker.drain=true"`,
+			w.n.controller.NodeID())
+	}
+
 	took := wording.Millis(int64(l.DiskSyncMs))
 	return append(all, host.Problem{
 		Kind:     "disk_slow",
 		Severity: host.Warning,
 		Text:     fmt.Sprintf("the disk of node %d is slow: a sync takes %s on average", w.n.controller.NodeID(), took),
-		Remedy:   `see its effect with "sluice cluster latency"; use a faster volume, or move other load off it`,
+		Remedy:   remedy,
 	})
 }
 

@@ -331,7 +331,7 @@ var mutants = []mutant{
 		direct("compat/overload", "TestFloodWithoutAcksIsStored")},
 	{"acks=0: a flood keeps its burst", "replica/internal/admission/burst.go", "	if m.burst.Lasting {", "	if true {",
 		direct("replica/internal/admission", "TestFloodIsBoundedInSeconds")},
-	{"a stop accepts writes between two attempts at a transfer", "replica/engine/replicated.go", "	if r.departure.closed {", "	if false {",
+	{"a stop accepts writes between two attempts at a transfer", "replica/engine/replicated.go", "	if r.departure.closed.Load() {", "	if false {",
 		direct("compat/overload", "TestStopWaitsForSlowFollowers")},
 	{"admission: a load outruns a replica that writes need", "replica/engine/replicated.go", "	r.noteSpread(out)\n", "",
 		direct("compat/overload", "TestSlowReplicaThatWritesNeedStaysInSync")},

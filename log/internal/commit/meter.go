@@ -19,6 +19,11 @@ const (
 	// narrowRate is in bytes per second. Compression is several times faster, so below this rate it saves time.
 	narrowRate = 150e6
 
+	// Other work explains a long round only while the disk is busy with it, which takes busyOtherBytes in a sample. Reads also
+	// continue on a frozen file system, so it no longer does once maxOtherBytes have overtaken the round, or after maxOtherTime.
+	busyOtherBytes, maxOtherBytes = 256 << 10, 32 << 20
+	maxOtherTime                  = 10 * time.Second
+
 	meterWindow = 500 * time.Millisecond
 	// A verdict lasts between minHold and maxHold.
 	minHold, maxHold = 2 * time.Second, time.Minute
@@ -88,6 +93,7 @@ type otherWork struct {
 	sampledAt, advancedAt time.Duration
 	// checkpoint is the size of the running one, and ahead that of the largest during the current round.
 	checkpoint, ahead int64
+	beforeRound       int64 // bytes when that began
 }
 
 // sample takes the total so far, about once a second.
@@ -95,7 +101,9 @@ func (o *otherWork) sample(now time.Duration, bytes, checkpoint int64) {
 	if o.sampled && now > o.sampledAt {
 		o.rate += (float64(bytes-o.bytes)/(now-o.sampledAt).Seconds() - o.rate) / 2
 	}
-	if bytes > o.bytes || !o.sampled {
+
+	explains := bytes-o.bytes >= busyOtherBytes && bytes-o.beforeRound <= maxOtherBytes
+	if explains || !o.sampled {
 		o.advancedAt = now
 	}
 
@@ -149,6 +157,7 @@ func (m *meter) begin(now time.Duration, appended int64) {
 	m.appendedBefore = m.appended
 	m.appended = appended
 	m.other.ahead = m.other.checkpoint
+	m.other.beforeRound = m.other.bytes
 }
 
 // end takes the round that began last, once it has synced. It counts as running until finish.
@@ -283,7 +292,7 @@ func (m *meter) read(now time.Duration) Reading {
 
 	r.Running = now - m.beganAt
 	if m.other.sampled {
-		r.OtherFor = max(m.other.advancedAt-m.beganAt, 0)
+		r.OtherFor = min(max(m.other.advancedAt-m.beganAt, 0), maxOtherTime)
 	}
 	r.Saturated = m.saturated.holds(m.beganAt) // A round may outlast the verdict.
 	secondsPerByte := 1 / assumedRate          // Without admission, the first large round can have any size.

@@ -280,16 +280,26 @@ func TestSyncsBehindTheBrokersOwnReadsAreNotSlow(t *testing.T) {
 	}
 }
 
-func TestOtherWorkCountsOnlyWhileItAdvances(t *testing.T) {
-	m := newMetered()
-	m.other.sample(m.now, 1e9, 0)
-	m.start(1000)
+func TestOtherWorkExplainsALongRoundOnlyOnABusyDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		perSecond, seconds int64
+		want               time.Duration
+	}{
+		"a replay on a slow volume":        {perSecond: 1e6, seconds: 6, want: 6 * time.Second},
+		"one that never ends":              {perSecond: 1e6, seconds: 60, want: maxOtherTime},
+		"a scrub on a frozen file system":  {perSecond: 20e6, seconds: 60, want: time.Second},
+		"a few pages beside a hung volume": {perSecond: 4096, seconds: 60},
+	} {
+		m := newMetered()
+		m.other.sample(m.now, 1e9, 0)
+		m.start(1000)
 
-	for second := range int64(10) {
-		m.other.sample(m.now+time.Duration(second)*time.Second, 1e9+min(second, 6)*1e6, 0)
-	}
-	if got := m.read(m.now + 10*time.Second).OtherFor; got != 6*time.Second {
-		t.Errorf("the disk has worked for %v of the round", got)
+		for second := range int64(60) {
+			m.other.sample(m.now+time.Duration(second)*time.Second, 1e9+min(second, c.seconds)*c.perSecond, 0)
+		}
+		if got := m.read(m.now + time.Minute).OtherFor; got != c.want {
+			t.Errorf("%s: the disk has worked for %v of the round, want %v", name, got, c.want)
+		}
 	}
 }
 
