@@ -25,6 +25,14 @@
 // Repairs, drains and moves between racks first get their destinations, as if there were no limits (queue.go). Those whose
 // sender and receiver have room then start (lanes.go), and the next plan chooses again for the rest.
 //
+// Repairs and drains come first in a plan, and type evacuator has all their rules:
+//
+//	stop             takes back the copies whose destination has filled                      evacuator.go
+//	evacuations      orders the partitions: repairs, coordinators, the fewest live replicas  repair.go
+//	queueWithinRoom  chooses the destinations, and how far a drain may fill them             drain_room.go, stand_in.go
+//	shareSending     hands waiting copies to followers that have less to send                senders.go
+//	evacuateLeaders  gives the partitions that cannot move another preferred leader          repair.go
+//
 // Leaders go back to their preferred replica without a plan: whoever leads sees to it (replica/engine).
 //
 // A leader changes without a copy, but only to a follower. So a search (search.go) finds a chain of such changes. Here

@@ -25,78 +25,78 @@ const (
 	drainMargin = 0.2
 )
 
-func (w *work) draining(id kafkaproto.NodeID) bool {
-	n := w.byID[id]
+func (ev *evacuator) draining(id kafkaproto.NodeID) bool {
+	n := ev.byID[id]
 	return n != nil && n.Draining
 }
 
 // drainFloor is the free share that a drain leaves on a disk that has the share free now. It sinks to lowerFloor as the
 // disk fills. A drain that just fitted thus still ends if the partitions have grown a little.
-func (w *work) drainFloor(free float64) float64 {
-	limit := lowerFloor * w.limits.MinFree
-	return limit + drainMargin*max(min(free, w.limits.MinFree)-limit, 0)
+func (ev *evacuator) drainFloor(free float64) float64 {
+	limit := lowerFloor * ev.limits.MinFree
+	return limit + drainMargin*max(min(free, ev.limits.MinFree)-limit, 0)
 }
 
 // queueWithinRoom queues the evacuations. A drain goes below Limits.MinFree only if all of it then fits, and only if
 // it would otherwise not end or not keep the racks. Full disks are too high a price for a part of either.
-func (w *work) queueWithinRoom(all []evacuation) leftovers {
-	left := w.queueEvacuations(all, drainFits)
-	if w.limits.MinFree <= 0 {
+func (ev *evacuator) queueWithinRoom(all []evacuation) leftovers {
+	left := ev.queueEvacuations(all, drainFits)
+	if ev.limits.MinFree <= 0 {
 		return left
 	}
 
-	if !left.drainLacksSpace && w.drainCrowds() && w.sharesRacks() {
-		if roomy := w.queueEvacuations(all, drainFitsNot); !roomy.drainLacksSpace {
+	if !left.drainLacksSpace && ev.drainCrowds() && ev.sharesRacks() {
+		if roomy := ev.queueEvacuations(all, drainFitsNot); !roomy.drainLacksSpace {
 			return roomy
 		}
-		left = w.queueEvacuations(all, drainFits)
+		left = ev.queueEvacuations(all, drainFits)
 	}
 
 	// The order of the copies can spoil a tight fit. A drain that has begun to fill a disk therefore tries a denser packing.
-	filled := func(n *node) bool { return n.takes && n.standing.free < repackBelow*w.limits.MinFree }
-	if left.drainLacksSpace && slices.ContainsFunc(w.nodes, filled) {
+	filled := func(n *node) bool { return n.takes && n.standing.free < repackBelow*ev.limits.MinFree }
+	if left.drainLacksSpace && slices.ContainsFunc(ev.nodes, filled) {
 		slices.SortStableFunc(all, func(a, b evacuation) int { return cmp.Or(a.compare(b), cmp.Compare(b.p.Bytes, a.p.Bytes)) })
-		left = w.queueEvacuations(all, drainFits)
+		left = ev.queueEvacuations(all, drainFits)
 	}
 
 	switch {
 	case left.drainLacksSpace:
-		return w.queueEvacuations(all, drainFitsNot)
-	case !slices.ContainsFunc(w.queue, func(q queued) bool { return q.awaitsSpace && slices.ContainsFunc(q.from, w.draining) }):
+		return ev.queueEvacuations(all, drainFitsNot)
+	case !slices.ContainsFunc(ev.queue, func(q queued) bool { return q.awaitsSpace && slices.ContainsFunc(q.from, ev.draining) }):
 		return left
-	case w.queueEvacuations(all, drainFitsSurely).drainLacksSpace:
-		return w.queueEvacuations(all, drainUndecided)
+	case ev.queueEvacuations(all, drainFitsSurely).drainLacksSpace:
+		return ev.queueEvacuations(all, drainUndecided)
 	}
-	return w.queueEvacuations(all, drainFits)
+	return ev.queueEvacuations(all, drainFits)
 }
 
 // drainCrowds reports whether a queued drain leaves its destination less than Limits.MinFree.
-func (w *work) drainCrowds() bool {
+func (ev *evacuator) drainCrowds() bool {
 	crowded := func(id kafkaproto.NodeID) bool {
-		n := w.byID[id]
-		return !n.keeps(w.limits.MinFree, n.Disk.Free, 0)
+		n := ev.byID[id]
+		return !n.keeps(ev.limits.MinFree, n.Disk.Free, 0)
 	}
-	return slices.ContainsFunc(w.queue, func(q queued) bool {
-		return slices.ContainsFunc(q.from, w.draining) && slices.ContainsFunc(missing(q.to, q.from), crowded)
+	return slices.ContainsFunc(ev.queue, func(q queued) bool {
+		return slices.ContainsFunc(q.from, ev.draining) && slices.ContainsFunc(missing(q.to, q.from), crowded)
 	})
 }
 
 // sharesRacks reports whether a partition has more replicas in one rack than the racks force. Those that have moved count
 // too, so that every plan of a drain decides alike.
-func (w *work) sharesRacks() bool {
-	needless := w.needlessSharing()
-	return slices.ContainsFunc(w.parts, func(p *part) bool { return needless(p.Replicas) })
+func (ev *evacuator) sharesRacks() bool {
+	needless := ev.needlessSharing()
+	return slices.ContainsFunc(ev.parts, func(p *part) bool { return needless(p.Replicas) })
 }
 
 // fitForEvacuation rates a broker for the replica that p has on a leaving one.
-func (w *work) fitForEvacuation(p *part, replicas []kafkaproto.NodeID, from kafkaproto.NodeID, to *node, room drainRoom) fit {
-	floor := w.floor(p, replicas, from, to)
-	asRepair := w.fit(to, p, floor)
-	if !w.draining(from) || asRepair <= fitsBelowFloor || room == drainFitsNot {
+func (ev *evacuator) fitForEvacuation(p *part, replicas []kafkaproto.NodeID, from kafkaproto.NodeID, to *node, room drainRoom) fit {
+	floor := ev.floor(p, replicas, from, to)
+	asRepair := ev.fit(to, p, floor)
+	if !ev.draining(from) || asRepair <= fitsBelowFloor || room == drainFitsNot {
 		return asRepair
 	}
 
-	asDrain := w.fit(to, p, min(floor, w.drainFloor(to.standing.free), w.repairFloor(replicas, from, to)))
+	asDrain := ev.fit(to, p, min(floor, ev.drainFloor(to.standing.free), ev.repairFloor(replicas, from, to)))
 	switch room {
 	case drainFitsSurely:
 		if asDrain == fitsPerhaps {

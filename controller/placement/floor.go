@@ -63,17 +63,6 @@ func (w *work) boundedFloor(share float64) float64 {
 	return min(max(share, lowestFloor*w.limits.MinFree), w.limits.MinFree)
 }
 
-// floor is the free share that a broker must keep when it gets p's replica from a leaving broker, unless a drain may go further.
-func (w *work) floor(p *part, replicas []kafkaproto.NodeID, from kafkaproto.NodeID, to *node) float64 {
-	switch {
-	case p.coordinates():
-		return w.boundedFloor(0)
-	case w.leaving(from) == CauseLost:
-		return w.repairFloor(replicas, from, to)
-	}
-	return w.limits.MinFree
-}
-
 // leavesRoom reports whether an optional move of so many bytes keeps the floor, or else leaves its destination no fuller
 // than its source is.
 func (w *work) leavesRoom(from, to *node, bytes int64) bool {
@@ -81,22 +70,6 @@ func (w *work) leavesRoom(from, to *node, bytes int64) bool {
 		return true
 	}
 	return to.freeShare(to.Disk.Free, bytes) >= min(w.limits.MinFree, from.freeShare(from.Disk.Free, 0))
-}
-
-// stop takes back the repairs and drains whose destination has filled, and the repairs that would share a rack although
-// the lost broker has returned.
-func (w *work) stop() {
-	for _, p := range w.parts {
-		if !p.revertible() {
-			continue
-		}
-
-		if full := w.overfilled(p); full != nil {
-			w.revert(p, Move{Cause: CauseStopped, Broker: full.ID})
-		} else if w.obsolete(p) {
-			w.revert(p, Move{Cause: CauseReturned, Broker: p.Removing[0]})
-		}
-	}
 }
 
 // revertible reports whether p has a reassignment that replaces brokers by as many others.
@@ -113,37 +86,6 @@ func (p *part) original() []kafkaproto.NodeID {
 		}
 	}
 	return replicas
-}
-
-// overfilled returns a destination of a repair or drain that has too little space left, or nil.
-func (w *work) overfilled(p *part) *node {
-	if w.urgency(p.Removing) == 0 {
-		return nil
-	}
-
-	for _, id := range p.Adding {
-		n := w.byID[id]
-		floor := w.limits.MinFree
-		for _, leaving := range p.Removing {
-			floor = min(floor, w.floor(p, p.Replicas, leaving, n))
-		}
-		if slices.ContainsFunc(p.Removing, w.draining) {
-			floor = min(floor, lowerFloor*w.limits.MinFree, w.boundedFloor(n.standing.peersFree))
-		}
-		if !p.Automatic {
-			floor = w.boundedFloor(0)
-		}
-		if !n.Fenced && !n.keeps(stopBelow*floor, n.reportedFree, 0) {
-			return n
-		}
-	}
-	return nil
-}
-
-// obsolete reports whether spread would undo the balancer's own reassignment of p.
-func (w *work) obsolete(p *part) bool {
-	unusable := func(id kafkaproto.NodeID) bool { return w.byID[id] == nil || !w.byID[id].takes }
-	return p.Automatic && !slices.ContainsFunc(p.Removing, unusable) && w.shared(p.original()) < w.shared(p.Replicas)
 }
 
 // revert adds the move that takes back p's reassignment. The copies stay in the lanes and disks until they are deleted.

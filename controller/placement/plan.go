@@ -259,8 +259,9 @@ func Next(c Cluster, l Limits) Plan {
 
 	var remarks []Held
 	if w.takers > 0 {
-		w.stop()
-		w.evacuate()
+		ev := newEvacuator(w)
+		ev.stop()
+		ev.evacuate()
 		w.shed()
 		w.spread()
 		if !l.AwayUnknown || !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.Fenced && !n.Draining }) {

@@ -7,39 +7,39 @@ type backlogs map[kafkaproto.NodeID]int64
 
 // shareSending hands waiting partitions to followers that have less to send. A leader sends its partition's copies, so a
 // draining broker would otherwise send a third of them alone, and the busiest sender would decide when a repair ends.
-func (w *work) shareSending(waiting []queued) {
+func (ev *evacuator) shareSending(waiting []queued) {
 	backlog := make(backlogs)
 	for _, q := range waiting {
-		backlog[w.nextSender(q.p)] += q.p.Bytes
+		backlog[ev.nextSender(q.p)] += q.p.Bytes
 	}
-	for _, n := range w.nodes {
+	for _, n := range ev.nodes {
 		backlog[n.ID] += n.sends.bytes
 	}
 
 	for _, q := range waiting {
-		sender := w.nextSender(q.p)
-		best := w.betterSender(q.p, sender, backlog)
+		sender := ev.nextSender(q.p)
+		best := ev.betterSender(q.p, sender, backlog)
 		if best == sender {
 			continue
 		}
 
-		to := w.inRackOrder(q.p, ledBy(q.from, best))
+		to := ev.inRackOrder(q.p, ledBy(q.from, best))
 		if to[0] == q.from[0] { // LeaderRacks keep a broker in front while it is down.
 			continue
 		}
-		if !w.fitsReorders(1) {
+		if !ev.fitsReorders(1) {
 			return
 		}
 
-		w.put(q.p, to, q.move)
+		ev.put(q.p, to, q.move)
 		backlog[sender] -= q.p.Bytes
 		backlog[q.p.Replicas[0]] += q.p.Bytes
 	}
 }
 
 // nextSender returns the broker that will lead p when its copy starts.
-func (w *work) nextSender(p *part) kafkaproto.NodeID {
-	if n := w.byID[p.Replicas[0]]; n != nil && !n.Fenced {
+func (ev *evacuator) nextSender(p *part) kafkaproto.NodeID {
+	if n := ev.byID[p.Replicas[0]]; n != nil && !n.Fenced {
 		return n.ID
 	}
 	return p.Leader
@@ -48,12 +48,12 @@ func (w *work) nextSender(p *part) kafkaproto.NodeID {
 // betterSender returns the replica that should send p. A broker that stays gives up a leader only if that saves more than
 // Limits.Bytes, because its clients would otherwise have noticed nothing. Its running copies do not count for that: they may
 // be about to end, and the leader would then move back.
-func (w *work) betterSender(p *part, sender kafkaproto.NodeID, backlog backlogs) kafkaproto.NodeID {
-	stays := w.leaving(sender) == 0
+func (ev *evacuator) betterSender(p *part, sender kafkaproto.NodeID, backlog backlogs) kafkaproto.NodeID {
+	stays := ev.leaving(sender) == 0
 	best := sender
 	for _, id := range p.Replicas {
-		n := w.byID[id]
-		if id == sender || n == nil || !w.takesLeaders(n) || (stays && (n.Saturated > 0 || w.rank(p, id) > w.rank(p, sender))) {
+		n := ev.byID[id]
+		if id == sender || n == nil || !ev.takesLeaders(n) || (stays && (n.Saturated > 0 || ev.rank(p, id) > ev.rank(p, sender))) {
 			continue
 		}
 		if best == sender || backlog[id] < backlog[best] {
@@ -62,7 +62,7 @@ func (w *work) betterSender(p *part, sender kafkaproto.NodeID, backlog backlogs)
 	}
 
 	saved := backlog[sender] - backlog[best] - p.Bytes
-	if saved <= 0 || (stays && saved-w.byID[sender].sends.bytes <= w.limits.Bytes) {
+	if saved <= 0 || (stays && saved-ev.byID[sender].sends.bytes <= ev.limits.Bytes) {
 		return sender
 	}
 	return best

@@ -14,8 +14,9 @@ const standInSlack = 1.1
 type standing struct {
 	free      float64 // its own free share
 	peersFree float64 // the median of the others' free shares
-	// standsIn has the lost brokers whose remaining replicas it can all take, each with the floor for that.
-	standsIn map[kafkaproto.NodeID]float64
+	// peersStore is the median of the bytes that the others store. It is unknown, like peersFree, unless hasPeers.
+	peersStore float64
+	hasPeers   bool
 }
 
 // compareWithPeers sets the standing of the brokers that take replicas.
@@ -41,8 +42,8 @@ func (w *work) compareWithPeers() {
 	for _, n := range known {
 		// Both choices are the stricter one. Otherwise one full broker of three would let a repair fill the other two.
 		_, n.standing.peersFree = mediansWithout(free, n.standing.free)
-		peersStore, _ := mediansWithout(stored, n.load[Bytes])
-		n.standing.standsIn = w.standsIn(n, peersStore)
+		n.standing.peersStore, _ = mediansWithout(stored, n.load[Bytes])
+		n.standing.hasPeers = true
 	}
 }
 
@@ -54,28 +55,28 @@ func mediansWithout(sorted []float64, own float64) (lower, upper float64) {
 
 // standsIn finds the lost brokers whose remaining replicas would leave n about as full as its peers. A survivor has its
 // own share already, and would end with two.
-func (w *work) standsIn(n *node, peersStore float64) map[kafkaproto.NodeID]float64 {
-	if n.Returned { // Its rack's other brokers may return too.
+func (ev *evacuator) standsIn(n *node) map[kafkaproto.NodeID]float64 {
+	if !n.standing.hasPeers || n.Returned { // The other brokers of a returned one's rack may return too.
 		return nil
 	}
 
 	floors := make(map[kafkaproto.NodeID]float64)
-	for _, lost := range w.nodes {
+	for _, lost := range ev.nodes {
 		smaller := standInSlack*float64(n.Disk.Total) < float64(lost.Disk.Total) // A new controller does not know that disk.
 		if !lost.lost || smaller {
 			continue
 		}
 
 		floor := 1 - standInSlack*(1-n.standing.peersFree)
-		hasChoice := func(p *part) bool { return len(p.Replicas) < w.takers }
-		if len(lost.on) > 0 && n.load[Bytes]+lost.load[Bytes] <= standInSlack*peersStore && !slices.ContainsFunc(lost.on, hasChoice) {
+		hasChoice := func(p *part) bool { return len(p.Replicas) < ev.takers }
+		if len(lost.on) > 0 && n.load[Bytes]+lost.load[Bytes] <= standInSlack*n.standing.peersStore && !slices.ContainsFunc(lost.on, hasChoice) {
 			floor = 0 // The peers may have larger disks, but they have these partitions already.
 		}
 
 		// A survivor can pass these tests near the end of a repair, so they never justify a nearly full disk.
-		floor = w.boundedFloor(max(floor, lowerFloor*w.limits.MinFree))
+		floor = ev.boundedFloor(max(floor, lowerFloor*ev.limits.MinFree))
 
-		misfits := func(p *part) bool { return slices.Contains(p.Replicas, n.ID) || !w.keepsRacks(p.Replicas, lost.ID, n) }
+		misfits := func(p *part) bool { return slices.Contains(p.Replicas, n.ID) || !ev.keepsRacks(p.Replicas, lost.ID, n) }
 		if n.keeps(floor, n.reportedFree, int64(lost.load[Bytes])) && !slices.ContainsFunc(lost.on, misfits) {
 			floors[lost.ID] = floor
 		}
@@ -85,22 +86,22 @@ func (w *work) standsIn(n *node, peersStore float64) map[kafkaproto.NodeID]float
 
 // repairFloor is the free share that a broker keeps when it gets a lost broker's replica. The survivors of a lost rack
 // keep the whole floor, however full their peers are.
-func (w *work) repairFloor(replicas []kafkaproto.NodeID, lost kafkaproto.NodeID, to *node) float64 {
-	floor := w.boundedFloor(to.standing.peersFree)
-	if asStandIn, ok := to.standing.standsIn[lost]; ok {
+func (ev *evacuator) repairFloor(replicas []kafkaproto.NodeID, lost kafkaproto.NodeID, to *node) float64 {
+	floor := ev.boundedFloor(to.standing.peersFree)
+	if asStandIn, ok := ev.standIns[to.index][lost]; ok {
 		floor = min(floor, asStandIn)
 	}
-	if floor < w.limits.MinFree && !w.keepsRacks(replicas, lost, to) {
-		floor = w.limits.MinFree
+	if floor < ev.limits.MinFree && !ev.keepsRacks(replicas, lost, to) {
+		floor = ev.limits.MinFree
 	}
 	return floor
 }
 
 // keepsRacks reports whether no more of the other replicas are in the rack of to than in that of from.
-func (w *work) keepsRacks(replicas []kafkaproto.NodeID, from kafkaproto.NodeID, to *node) bool {
-	source, more := w.byID[from], 0
+func (ev *evacuator) keepsRacks(replicas []kafkaproto.NodeID, from kafkaproto.NodeID, to *node) bool {
+	source, more := ev.byID[from], 0
 	for _, id := range replicas {
-		if n := w.byID[id]; n != nil && n != source && n != to {
+		if n := ev.byID[id]; n != nil && n != source && n != to {
 			more += oneIf(n.rackOf == to.rackOf) - oneIf(source != nil && n.rackOf == source.rackOf)
 		}
 	}

@@ -361,3 +361,30 @@ func (w *work) evenness() []Evenness {
 	}
 	return all
 }
+
+// leaving says why a broker's replicas have to go; 0 when they need not.
+func (w *work) leaving(id kafkaproto.NodeID) Cause {
+	switch n := w.byID[id]; {
+	case n == nil || n.lost:
+		return CauseLost
+	case n.Draining:
+		return CauseDrain
+	}
+	return 0
+}
+
+// waiting reports whether a broker is away that may come back: what is uneven without it need not
+// be so with it.
+func (w *work) waiting() (yes bool) {
+	for _, n := range w.nodes {
+		if (n.Fenced || n.Stopping) && !n.lost && !n.Draining {
+			yes = true
+			h := Held{Why: WhyAway, Broker: n.ID, Partitions: len(n.on)}
+			if n.Fenced {
+				h.Left = w.limits.LostAfter - n.Away
+			}
+			w.hold(h)
+		}
+	}
+	return yes
+}
