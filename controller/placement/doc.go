@@ -81,7 +81,8 @@
 //	    topic leaves a quarter of that. A drain leaves half if only that lets all of it end, or keep the racks (drain_room.go).
 //	    A repair or such a drain that keeps the racks may make its destination as full as its peers. A broker that can take all
 //	    that a lost one still has may become a tenth fuller, but keeps that half (stand_in.go).
-//	    No rule needs a history. Such a copy is stopped at half of its floor.
+//	    No rule needs a history. Such a copy is stopped at half of its floor. A copy counts with its whole size until
+//	    it has ended, also on a disk that compresses.
 //	    A copy for balance keeps the floor, or leaves its destination no fuller than its source was.
 //	L12 Each broker's partitions of a topic have different second replicas, as far as their followers permit. The
 //	    followers of a partition that does not move anyway are reordered only if it is AsPlaced.

@@ -74,7 +74,7 @@ func (ev *evacuator) queueWithinRoom(all []evacuation) leftovers {
 func (ev *evacuator) drainCrowds() bool {
 	crowded := func(id kafkaproto.NodeID) bool {
 		n := ev.byID[id]
-		return !n.keeps(ev.limits.MinFree, n.Disk.Free, 0)
+		return !n.keeps(ev.limits.MinFree, n.expectedFree(), 0)
 	}
 	return slices.ContainsFunc(ev.queue, func(q queued) bool {
 		return slices.ContainsFunc(q.from, ev.draining) && slices.ContainsFunc(missing(q.to, q.from), crowded)

@@ -17,7 +17,8 @@ const (
 )
 
 // freeShare is the free part of the space that the broker's replicas can use, if it has so many bytes free and stores more.
-// Other files do not count, so that a few replicas can still move on a disk that is nearly full of them.
+// Other files do not count, so that a few replicas can still move on a disk that is nearly full of them. On a file
+// system that compresses, the replicas' sizes can add up to more than the disk has.
 func (n *node) freeShare(free, more int64) float64 {
 	if !n.Disk.known() {
 		return 1
@@ -25,7 +26,32 @@ func (n *node) freeShare(free, more int64) float64 {
 	if free <= more {
 		return 0
 	}
-	return float64(free-more) / (float64(free) + n.load[Bytes])
+	return float64(free-more) / min(float64(free)+n.load[Bytes], float64(max(n.Disk.Total, free)))
+}
+
+// saved estimates how much less than their size new replicas take on a disk that compresses. They may not compress like
+// the stored ones, so the estimate starts no copy. It only lets a move wait, rather than count as lacking space.
+//
+// Example: replicas of 200 GB use 50 GB. Copies of 40 GB are then expected to save 30 GB.
+func (n *node) saved(bytes int64) int64 { return int64(n.savedShare * float64(bytes)) }
+
+// expectedFree is the free space after the copies that are planned or under way.
+func (n *node) expectedFree() int64 { return n.Disk.Free + n.saved(n.reserved+n.incoming) }
+
+// estimateCompression compares each disk's used space with the size of its replicas that are in sync. It precedes accountMoves.
+func (w *work) estimateCompression() {
+	stored := make(map[kafkaproto.NodeID]int64)
+	for _, p := range w.parts {
+		for _, id := range p.InSync {
+			stored[id] += p.Bytes
+		}
+	}
+
+	for _, n := range w.nodes {
+		if used := max(n.Disk.Total-n.Disk.Free, 0); n.Disk.known() && used < stored[n.ID] {
+			n.savedShare = 1 - float64(used)/float64(stored[n.ID])
+		}
+	}
 }
 
 // keeps reports whether the broker would have at least the share floor free, and not be full.
@@ -45,14 +71,14 @@ const (
 )
 
 // fit rates a broker for a replica that must leave the share floor free. A disk reports the finished part of a copy as
-// used, and the plan does not know how large that part is.
+// used, and the plan does not know how large that part is. Nor does it know how well a copy will compress.
 func (w *work) fit(n *node, p *part, floor float64) fit {
 	switch {
 	case n.keeps(max(floor, w.limits.MinFree), n.Disk.Free, p.Bytes):
 		return fitsAboveFloor
 	case n.keeps(floor, n.Disk.Free, p.Bytes):
 		return fitsBelowFloor
-	case n.keeps(floor, n.Disk.Free+n.incoming+n.Disk.Freeing, p.Bytes):
+	case n.keeps(floor, n.Disk.Free+n.incoming+n.Disk.Freeing+n.saved(n.reserved), p.Bytes):
 		return fitsPerhaps
 	}
 	return fitsNot

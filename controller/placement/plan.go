@@ -225,6 +225,8 @@ type Plan struct {
 	Traffic       []Traffic  // by broker id
 	// Unplaced are the partitions that keep a replica on a lost or draining broker, or in a shared rack, for lack of disk space.
 	Unplaced []Unplaced
+	// AwaitingSpace are the repairs and drains that a later plan starts if the earlier copies leave the expected space.
+	AwaitingSpace []Move
 	// Crowded are the brokers that repairs and drains, also those that wait, leave with less than Limits.MinFree.
 	Crowded []Crowded
 	// SharingRacks counts the partitions of which those repairs and drains put more replicas into one rack, for lack of space.

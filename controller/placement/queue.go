@@ -31,6 +31,7 @@ func (w *work) enqueue(q queued) {
 func (w *work) reserve(p *part, brokers []kafkaproto.NodeID, sign int64) {
 	for _, id := range brokers {
 		w.byID[id].Disk.Free -= sign * p.Bytes
+		w.byID[id].reserved += sign * p.Bytes
 	}
 }
 

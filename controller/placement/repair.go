@@ -46,6 +46,7 @@ func (ev *evacuator) evacuate() {
 	ev.plan.Unplaced = left.unplaced
 	ev.noteCrowded()
 	ev.noteSharedRacks()
+	ev.noteAwaitingSpace()
 	ev.shareSending(ev.startQueue())
 	ev.evacuateLeaders(left.stuck)
 	ev.holdEvacuations(left.held)
@@ -150,8 +151,9 @@ func (ev *evacuator) noteCrowded() {
 	}
 
 	for _, n := range ev.nodes {
-		if share := n.freeShare(n.Disk.Free, 0); gets[n.index] && share < ev.limits.MinFree {
-			ev.plan.Crowded = append(ev.plan.Crowded, Crowded{Broker: n.ID, Free: max(n.Disk.Free, 0), Share: share})
+		free := n.expectedFree()
+		if share := n.freeShare(free, 0); gets[n.index] && share < ev.limits.MinFree {
+			ev.plan.Crowded = append(ev.plan.Crowded, Crowded{Broker: n.ID, Free: max(free, 0), Share: share})
 		}
 	}
 }
@@ -161,6 +163,21 @@ func (ev *evacuator) noteSharedRacks() {
 	needless := ev.needlessSharing()
 	for _, q := range ev.queue {
 		ev.plan.SharingRacks += oneIf(ev.shared(q.to) > ev.shared(q.from) && needless(q.to))
+	}
+}
+
+// noteAwaitingSpace lists the queued moves whose space depends on earlier copies.
+func (ev *evacuator) noteAwaitingSpace() {
+	for _, q := range ev.queue {
+		if !q.awaitsSpace {
+			continue
+		}
+
+		m := q.move
+		m.Partition, m.Topic, m.Version = q.p.ID, q.p.Topic, q.p.Version
+		m.From, m.To = slices.Clone(q.from), slices.Clone(q.to)
+		m.Copy = int64(len(missing(q.to, q.from))) * q.p.Bytes
+		ev.plan.AwaitingSpace = append(ev.plan.AwaitingSpace, m)
 	}
 }
 

@@ -196,7 +196,7 @@ func TestRepairLeavesRoomForProducers(t *testing.T) {
 				c.Partitions[i].Replicas = ids{2, 3}
 				begin(&c.Partitions[i], 1, 3)
 			}
-		}, []int32{3}, 4},
+		}, []int32{3}, 3},
 	} {
 		c, l := filling(), DefaultLimits()
 		l.Bytes, l.Tolerance = 1<<60, 100

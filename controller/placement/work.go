@@ -36,6 +36,10 @@ type node struct {
 	reportedFree int64
 	// incoming is what Disk.Free was lowered by for the copies that began before the plan.
 	incoming int64
+	// reserved is what Disk.Free was lowered by for the copies of the plan.
+	reserved int64
+	// savedShare is the part of its replicas' size that the file system saves by compression, at least.
+	savedShare float64
 }
 
 // part is a partition while a plan is made; Replicas is a copy.
@@ -142,6 +146,7 @@ func newWork(c Cluster, l Limits) *work {
 		}
 	}
 	w.groupTopics()
+	w.estimateCompression()
 	w.accountMoves()
 	w.compareWithPeers()
 	w.bounds()

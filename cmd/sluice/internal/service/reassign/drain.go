@@ -92,8 +92,9 @@ func wholeDrain(v *cluster.View, sizes Sizes, brokers []int32) placement.Plan {
 		c.Partitions[i].Moving = false
 	}
 	whole := placement.Next(c, l)
+	whole.Moves = append(whole.Moves, whole.AwaitingSpace...)
 	whole.Held = slices.DeleteFunc(whole.Held, func(h placement.Held) bool {
-		return h.Why == placement.WhyNoMove || h.Why == placement.WhyBalanced || h.Why == placement.WhyLeaderRackFull
+		return slices.Contains([]placement.Why{placement.WhyNoMove, placement.WhyBalanced, placement.WhyLeaderRackFull, placement.WhyLimit}, h.Why)
 	})
 	return whole
 }
