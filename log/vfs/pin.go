@@ -29,7 +29,7 @@ func (o *OSFS) Pin(dir string) (io.Closer, error) {
 }
 
 // CheckPin returns a *DisplacedError if name is in a pinned or locked directory whose path no longer leads to it.
-// It also returns that error, for any name, once the file system refuses changes.
+// It also returns that error, for any name, once the file system refuses changes. It waits up to a second for a missing path.
 func (o *OSFS) CheckPin(name string) error {
 	at := o.pins.locate(name)
 	defer at.release()

@@ -7,6 +7,25 @@ import (
 	"path"
 	"strconv"
 	"syscall"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
+)
+
+const (
+	// missingPatience is how long a path may lead nowhere. A script that replaces a link removes the old one first.
+	missingPatience = time.Second
+	missingPause    = 5 * time.Millisecond
+)
+
+// destination is where the path of an open directory leads. Lower is better.
+type destination int
+
+const (
+	toItself destination = iota // or that is unknown
+	toNothing
+	toAnother
 )
 
 // DisplacedError means that the path of a pinned or locked directory leads to another directory, or to none.
@@ -65,23 +84,22 @@ func absolute(name string) string {
 	return path.Join(working, name)
 }
 
-// displaced returns nil unless the path is known to lead elsewhere. A relative path may start from the first working
-// directory or from the current one, because a program may change that directory, and an operator may rename it.
+// displaced returns nil unless the path is known to lead elsewhere. While it leads nowhere and the directory still exists,
+// the call waits for up to missingPatience, and so does the change that it precedes.
 func (p *pin) displaced() *DisplacedError {
-	if !p.leadsElsewhere(p.origin.path) {
-		return nil
+	leads := p.destination()
+	for waited := time.Duration(0); leads == toNothing && waited < missingPatience && !p.deleted(); waited += missingPause {
+		task.Pause(clock.System, missingPause, nil)
+		leads = p.destination()
 	}
-	if current := absolute(p.name); current != p.origin.path && path.IsAbs(current) && !p.leadsElsewhere(current) {
+	if leads == toItself {
 		return nil
 	}
 
-	e := &DisplacedError{Dir: p.name}
+	e := &DisplacedError{Dir: p.name, Deleted: p.deleted()}
 	self, err := p.dir.Stat()
 	if err != nil {
 		return e
-	}
-	if stat, ok := self.Sys().(*syscall.Stat_t); ok {
-		e.Deleted = stat.Nlink == 0
 	}
 	name, _ := os.Readlink("/proc/self/fd/" + strconv.Itoa(p.fd)) // Only Linux has it.
 	if found, err := os.Stat(name); err == nil && os.SameFile(found, self) {
@@ -90,20 +108,44 @@ func (p *pin) displaced() *DisplacedError {
 	return e
 }
 
-func (p *pin) leadsElsewhere(name string) bool {
+func (p *pin) deleted() bool {
+	self, err := p.dir.Stat()
+	if err != nil {
+		return false
+	}
+	stat, ok := self.Sys().(*syscall.Stat_t)
+	return ok && stat.Nlink == 0
+}
+
+// destination lets a relative path start from the first working directory or from the current one, because a program may
+// change that directory, and an operator may rename it.
+func (p *pin) destination() destination {
+	first := p.destinationOf(p.origin.path)
+	if first == toItself {
+		return first
+	}
+	if current := absolute(p.name); current != p.origin.path && path.IsAbs(current) {
+		return min(first, p.destinationOf(current))
+	}
+	return first
+}
+
+func (p *pin) destinationOf(name string) destination {
 	found, err := os.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ELOOP):
-		return true
-	case errors.Is(err, fs.ErrPermission):
-		return p.origin.hasOtherAncestor(name)
+		return toNothing
+	case errors.Is(err, fs.ErrPermission) && p.origin.hasOtherAncestor(name):
+		return toAnother
 	case err != nil || os.SameFile(found, p.origin.self):
-		return false
+		return toItself
 	}
 
 	// A copy-up on overlayfs can give a directory a new identity, which its descriptor then reports too.
-	self, err := p.dir.Stat()
-	return err == nil && !os.SameFile(found, self)
+	if self, err := p.dir.Stat(); err == nil && !os.SameFile(found, self) {
+		return toAnother
+	}
+	return toItself
 }
 
 // hasOtherAncestor tells a parent that has become unreadable from an unreadable one that has taken its place.

@@ -7,6 +7,8 @@ import (
 	"path"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func succeed(t *testing.T, errs ...error) {
@@ -86,7 +88,8 @@ func TestDisplacedPinRefusesEveryChange(t *testing.T) {
 			f := create(t, o, "data/f", "kept")
 			succeed(t, os.Rename("data", "own"))
 
-			detected := first(o)
+			var detected error
+			synctest.Test(t, func(*testing.T) { detected = first(o) })
 			succeed(t, os.Rename("own", "data"))
 			_, written := f.WriteAt([]byte("lost"), 0)
 			for i, err := range []error{
@@ -100,6 +103,40 @@ func TestDisplacedPinRefusesEveryChange(t *testing.T) {
 			wantContent(t, o, "data/f", "kept")
 			if entries, err := o.ReadDir("data"); err != nil || len(entries) != 1 {
 				t.Errorf("the directory has %v, %v", entries, err)
+			}
+		})
+	}
+}
+
+func TestPinWaitsForAMissingPath(t *testing.T) {
+	for _, c := range []struct {
+		gap       time.Duration
+		target    string
+		displaced bool
+	}{
+		{time.Millisecond, "data", false},
+		{missingPatience - time.Millisecond, "data", false},
+		{missingPatience + time.Millisecond, "data", true},
+		{time.Millisecond, "other", true},
+	} {
+		dir := t.TempDir()
+		link := dir + "/link"
+		succeed(t, os.Mkdir(dir+"/data", 0o700), os.Mkdir(dir+"/other", 0o700), os.Symlink("data", link))
+		o := pinned(t, link)
+
+		synctest.Test(t, func(t *testing.T) {
+			succeed(t, os.Remove(link))
+			linked := make(chan error)
+			go func() {
+				time.Sleep(c.gap)
+				linked <- os.Symlink(c.target, link)
+			}()
+
+			err := o.MkdirAll(link+"/new", 0o700)
+			succeed(t, <-linked)
+			_, missing := os.Stat(dir + "/data/new")
+			if _, displaced := errors.AsType[*DisplacedError](err); displaced != c.displaced || displaced != (missing != nil) {
+				t.Errorf("%+v: the change returned %v, and its result is %v", c, err, missing)
 			}
 		})
 	}
