@@ -6,10 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -23,14 +21,14 @@ const (
 )
 
 // CheckMounts looks for a mount point that /etc/fstab lists above the data directory or sluice.wal.dir, and that is not
-// mounted. It returns a refusal if a start would create the directory there, where the volume may hold the real one. A
+// mounted, or not in effect. It returns a refusal if a start would create the directory there, where the volume may hold the real one. A
 // directory that a broker has already used gets a warning. walDir may be empty.
 func CheckMounts(dataDir, walDir string) (warning, refusal error) {
 	text, _ := os.ReadFile(fstabFile) // Without a readable file, nothing is known to be missing.
 	return checkMounts(parseFstab(string(text)), readMounts, dataDir, walDir)
 }
 
-func checkMounts(listed []string, read func() mountTable, dataDir, walDir string) (warning, refusal error) {
+func checkMounts(listed []entry, read func() mountTable, dataDir, walDir string) (warning, refusal error) {
 	if len(listed) == 0 {
 		return nil, nil
 	}
@@ -52,15 +50,19 @@ func checkMounts(listed []string, read func() mountTable, dataDir, walDir string
 	}
 	var reported []string
 	for _, u := range uses {
-		point := table.missingAbove(resolve(u.dir, maxLinks), listed)
+		point := table.missingFor(resolve(u.dir, maxLinks), listed)
 		if point == "" || (u.what == "directory" && slices.Contains(reported, point)) {
 			continue
 		}
 		reported = append(reported, point)
 
-		problem := fmt.Sprintf("%s %s needs the mount point %s, which %s lists but which is not mounted", u.what, u.dir, point, fstabFile)
+		state, remedy := "is not mounted", "mount the volume, or remove its entry"
+		if table.isMountedAt(point, listed) {
+			state, remedy = "was mounted in the wrong order", "mount each volume before those that are mounted in it or bound from it"
+		}
+		problem := fmt.Sprintf("%s %s needs the mount point %s, which %s lists but which %s", u.what, u.dir, point, fstabFile, state)
 		if !u.used {
-			return nil, fmt.Errorf("%s; the broker creates no new directory there: mount the volume, or remove its entry", problem)
+			return nil, fmt.Errorf("%s; the broker creates no new directory there: %s", problem, remedy)
 		}
 		warning = errors.Join(warning, fmt.Errorf("%s; the broker uses the files beneath the mount point, and stops if a mount hides them: "+
 			"move them to the volume, or remove its entry", problem))
@@ -78,32 +80,6 @@ type use struct {
 func holds(dir, name string) bool {
 	_, err := os.Stat(filepath.Join(dir, name))
 	return !errors.Is(err, fs.ErrNotExist)
-}
-
-var octalEscape = regexp.MustCompile(`\\[0-3][0-7]{2}`)
-
-// parseFstab returns the mount points of fstab(5) that can hide a data directory. Like mount(8), it skips invalid lines.
-func parseFstab(text string) (points []string) {
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
-		fields := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\r\n", r) })
-		if len(fields) < 3 || strings.HasPrefix(fields[0], "#") {
-			continue
-		}
-
-		source, point, kind := unescapePath(fields[0]), unescapePath(fields[1]), fields[2]
-		mountsNothing := !filepath.IsAbs(point) || kind == "swap" || kind == "ignore" || source == point
-		if !mountsNothing && point != "/" && point != "/tmp" { // "sluice dev" uses /tmp, and keeps nothing.
-			points = append(points, point)
-		}
-	}
-	return points
-}
-
-func unescapePath(field string) string {
-	return filepath.Clean(octalEscape.ReplaceAllStringFunc(field, func(escape string) string {
-		code, _ := strconv.ParseUint(escape[1:], 8, 8) // The pattern admits only a byte.
-		return string([]byte{byte(code)})
-	}))
 }
 
 // resolve returns the absolute path without links at which name is, or would be created. It follows broken links too.
@@ -147,38 +123,96 @@ func inImage(t mountTable) bool {
 	return mounts.Table(t).InContainer(mounts.HasEngineMarker()) && !holds("/run/systemd", "system")
 }
 
-// missingAbove returns a listed mount point at or above dir, unless a volume is mounted there or closer to dir.
-func (t mountTable) missingAbove(dir string, listed []string) string {
-	var missing []string
-	for _, point := range listed {
-		if !t.hasVolumeAt(point) { // Resolving a mounted point could hang on a server that has nothing to do with dir.
-			missing = append(missing, resolve(point, maxLinks))
+// missingFor returns a listed mount point whose volume should hold dir, and does not.
+func (t mountTable) missingFor(dir string, listed []entry) string {
+	absent := make(map[string]entry)
+	for _, e := range listed {
+		if t.volumeAt(e.point, listed) == nil { // Resolving a mounted point could hang on a server that has nothing to do with dir.
+			absent[resolve(e.point, maxLinks)] = e
 		}
 	}
 
-	for ; dir != filepath.Dir(dir) && !t.hasVolumeAt(dir); dir = filepath.Dir(dir) {
-		if slices.Contains(missing, dir) {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if m := t.volumeAt(dir, listed); m != nil {
+			return t.missingUnder(m, listed)
+		}
+		if e, ok := absent[dir]; ok && !e.bindsItself() {
 			return dir
 		}
 	}
 	return ""
 }
 
-// hasVolumeAt ignores an automount's trigger, and a bind mount of a directory onto itself. systemd creates one of those for
-// each of a unit's ReadWritePaths, whether or not the volume is there.
-func (t mountTable) hasVolumeAt(point string) bool {
+// missingUnder returns a listed mount point above the source of a listed bind mount, if the bind mount shows the directory
+// beneath that point. mount(8) binds it without complaint while the source's volume is missing.
+func (t mountTable) missingUnder(bind *mounts.Mount, listed []entry) string {
+	at := slices.IndexFunc(listed, func(e entry) bool { return e.isBind() && t.resolve(e.point) == bind.Mountpoint })
+	if at < 0 {
+		return ""
+	}
+
+	source := resolve(listed[at].source, maxLinks)
+	for _, e := range listed {
+		point := t.resolve(e.point)
+		if point == bind.Mountpoint || !mounts.Within(source, point) || e.bindsItself() || e.namesSubvolumeAbove(bind) {
+			continue
+		}
+		if shows(bind, mounts.Table(t).Holding(filepath.Dir(point)), source) {
+			return point
+		}
+	}
+	return ""
+}
+
+// resolve leaves a point alone that has a mount, which may hang.
+func (t mountTable) resolve(point string) string {
+	if slices.ContainsFunc(t, func(m *mounts.Mount) bool { return m.Mountpoint == point }) {
+		return point
+	}
+	return resolve(point, maxLinks)
+}
+
+// volumeAt returns the visible volume at a point, or nil. A mount that a later one hides is still in the table.
+func (t mountTable) volumeAt(point string, listed []entry) *mounts.Mount {
+	m := mounts.Table(t).Holding(point)
+	for range t {
+		if m.Mountpoint != point || m.FSType == "autofs" {
+			return nil
+		}
+		if !t.bindsItself(m, listed) {
+			return m
+		}
+		m = t.parentOf(m)
+	}
+	return nil
+}
+
+// isMountedAt also counts a hidden volume.
+func (t mountTable) isMountedAt(point string, listed []entry) bool {
 	return slices.ContainsFunc(t, func(m *mounts.Mount) bool {
-		return m.Mountpoint == point && m.FSType != "autofs" && !t.bindsItself(m)
+		return m.Mountpoint == point && m.FSType != "autofs" && !t.bindsItself(m, listed)
 	})
 }
 
-func (t mountTable) bindsItself(m *mounts.Mount) bool {
-	if slices.Contains(strings.Split(m.VFSOptions, ","), "subvol="+m.Root) { // Btrfs may mount a subvolume at its own place.
+// bindsItself recognizes a bind mount of a directory onto itself. systemd creates one for each of a unit's ReadWritePaths,
+// whether or not the volume is there. A Btrfs subvolume at its own place looks the same, and only its entry tells them apart.
+func (t mountTable) bindsItself(m *mounts.Mount, listed []entry) bool {
+	parent := t.parentOf(m)
+	if parent == nil || !shows(m, parent, m.Mountpoint) {
 		return false
 	}
-	return slices.ContainsFunc(t, func(parent *mounts.Mount) bool {
-		sameDevice := parent.Major == m.Major && parent.Minor == m.Minor
-		covered := filepath.Join(parent.Root, strings.TrimPrefix(m.Mountpoint, parent.Mountpoint))
-		return parent.ID == m.Parent && sameDevice && covered == m.Root
-	})
+	return !slices.ContainsFunc(listed, func(e entry) bool { return e.namesSubvolumeAbove(m) && t.resolve(e.point) == m.Mountpoint })
+}
+
+func (t mountTable) parentOf(m *mounts.Mount) *mounts.Mount {
+	if at := slices.IndexFunc(t, func(parent *mounts.Mount) bool { return parent.ID == m.Parent && parent != m }); at >= 0 {
+		return t[at]
+	}
+	return nil
+}
+
+// shows reports whether the root of m is the directory that other has at a path.
+func shows(m, other *mounts.Mount, path string) bool {
+	sameDevice := other.Major == m.Major && other.Minor == m.Minor
+	return sameDevice && filepath.Join(other.Root, strings.TrimPrefix(path, other.Mountpoint)) == m.Root
 }

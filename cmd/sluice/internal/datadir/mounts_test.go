@@ -35,7 +35,11 @@ func TestParseFstab(t *testing.T) {
 		"/srv/data //var/lib/./sluice none bind\n" +
 		`host:/x /mnt/back\134slash\9#x nfs noauto`
 	want := []string{"/mnt/with space", "/var/lib/sluice", `/mnt/back\slash\9#x`}
-	if got := parseFstab(text); !slices.Equal(got, want) {
+	var got []string
+	for _, e := range parseFstab(text) {
+		got = append(got, e.point)
+	}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -43,8 +47,8 @@ func TestParseFstab(t *testing.T) {
 func FuzzParseFstab(f *testing.F) {
 	f.Add("/dev/a /mnt/a\\040b\\777 ext4 defaults 0 0\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, point := range parseFstab(text) {
-			if !filepath.IsAbs(point) || point != filepath.Clean(point) || point == "/" {
+		for _, e := range parseFstab(text) {
+			if point := e.point; !filepath.IsAbs(point) || point != filepath.Clean(point) || point == "/" {
 				t.Errorf("mount point %q", point)
 			}
 		}
@@ -60,8 +64,6 @@ func TestCheckMounts(t *testing.T) {
 	at := func(point, root, kind string, major int) *mounts.Mount {
 		return &mounts.Mount{ID: 2, Parent: 1, Major: major, Mountpoint: filepath.Join(base, point), Root: root, FSType: kind}
 	}
-	subvolume := at("vol", base+"/vol", "btrfs", 8)
-	subvolume.VFSOptions = "rw,subvol=" + subvolume.Root
 
 	const accepted, warned, refused = "accepted", "warned", "refused"
 	for name, c := range map[string]struct {
@@ -94,12 +96,11 @@ func TestCheckMounts(t *testing.T) {
 		"an automount":         {"vol", "vol/data", "", mountTable{at("vol", "/", "autofs", 0), at("vol", "/", "xfs", 9)}, accepted},
 		"ReadWritePaths":       {"vol", "vol/data", "", mountTable{at("vol", base+"/vol", "ext4", 8)}, refused},
 		"ReadWritePaths below": {"vol", "vol/data", "", mountTable{at("vol/data", base+"/vol/data", "ext4", 8)}, refused},
-		"a subvolume":          {"vol", "vol/data", "", mountTable{subvolume}, accepted},
 	} {
 		read := func() mountTable {
 			return append(c.mounts, &mounts.Mount{ID: 1, Major: 8, Mountpoint: "/", Root: "/", FSType: "ext4"})
 		}
-		warning, refusal := checkMounts([]string{filepath.Join(base, c.listed)}, read, c.data, c.wal)
+		warning, refusal := checkMounts([]entry{{point: filepath.Join(base, c.listed)}}, read, c.data, c.wal)
 		got := accepted
 		if refusal != nil {
 			got = refused
@@ -111,7 +112,49 @@ func TestCheckMounts(t *testing.T) {
 		}
 	}
 
-	if warning, refusal := checkMounts([]string{base}, func() mountTable { return nil }, "data", ""); warning != nil || refusal != nil {
+	if warning, refusal := checkMounts([]entry{{point: base}}, func() mountTable { return nil }, "data", ""); warning != nil || refusal != nil {
 		t.Errorf("without a mount table: %v, %v", warning, refusal)
+	}
+}
+
+func TestCheckMountsThatDependOnOthers(t *testing.T) {
+	base := resolve(t.TempDir(), maxLinks)
+	must(t, os.MkdirAll(base+"/vol", 0o755), os.Symlink("vol", base+"/link"))
+	expand := strings.NewReplacer("~", base).Replace
+
+	// The root file system has the id 1 and the device 8.
+	at := func(id, parent, device int, point, root, options string) *mounts.Mount {
+		return &mounts.Mount{ID: id, Parent: parent, Major: device, Mountpoint: expand(point), Root: expand(root), VFSOptions: expand(options)}
+	}
+	const nested = "/dev/b ~/outer/vol xfs\n/dev/a ~/outer xfs"
+	const bound = "~/disk/sub ~/vol none bind\n/dev/a ~/disk xfs"
+	subvolume := at(2, 1, 8, "~/vol", "~/vol", "rw,subvolid=257,subvol=~/vol")
+
+	for name, c := range map[string]struct {
+		fstab, data string
+		mounts      mountTable
+		refusal     string
+	}{
+		"a child after its parent":  {nested, "~/outer/vol", mountTable{at(2, 1, 9, "~/outer", "/", ""), at(3, 2, 10, "~/outer/vol", "/", "")}, ""},
+		"a child before its parent": {nested, "~/outer/vol", mountTable{at(2, 1, 10, "~/outer/vol", "/", ""), at(3, 1, 9, "~/outer", "/", "")}, "wrong order"},
+
+		"a bind from its volume":   {bound, "~/vol", mountTable{at(2, 1, 9, "~/disk", "/", ""), at(3, 1, 9, "~/vol", "/sub", "")}, ""},
+		"a bind without it":        {bound, "~/vol", mountTable{at(2, 1, 8, "~/vol", "~/disk/sub", "")}, "~/disk, which /etc/fstab lists but which is not mounted"},
+		"a bind before it":         {bound, "~/vol", mountTable{at(2, 1, 8, "~/vol", "~/disk/sub", ""), at(3, 1, 9, "~/disk", "/", "")}, "wrong order"},
+		"another volume instead":   {bound, "~/vol", mountTable{at(2, 1, 10, "~/vol", "/", "")}, ""},
+		"a bind of a subvolume":    {bound + " subvol=~/disk", "~/vol", mountTable{at(2, 1, 8, "~/vol", "~/disk/sub", "subvol=~/disk")}, ""},
+		"a bind from a link":       {"~/link ~/vol none bind", "~/vol", mountTable{at(2, 1, 8, "~/vol", "~/vol", "")}, ""},
+		"a bind onto a link":       {"~/vol ~/link none bind", "~/vol", mountTable{at(2, 1, 8, "~/vol", "~/vol", "")}, ""},
+		"ReadWritePaths on a disk": {"/dev/a ~/vol xfs", "~/vol", mountTable{at(2, 1, 9, "~/vol", "/", ""), at(3, 2, 9, "~/vol", "/", "")}, ""},
+
+		"a subvolume at its place":      {"/dev/a ~/vol btrfs subvol=" + base[1:] + "/vol", "~/vol", mountTable{subvolume}, ""},
+		"the same by its id":            {"/dev/a ~/vol btrfs noatime,subvolid=257", "~/vol", mountTable{subvolume}, ""},
+		"ReadWritePaths on a subvolume": {"/dev/b ~/vol xfs", "~/vol", mountTable{subvolume}, "is not mounted"},
+	} {
+		read := func() mountTable { return append(c.mounts, at(1, 0, 8, "/", "/", "")) }
+		warning, refusal := checkMounts(parseFstab(expand(c.fstab)), read, expand(c.data)+"/data", "")
+		if warning != nil || (refusal == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(refusal), expand(c.refusal)) {
+			t.Errorf("%s: warning %v and refusal %v, want %q", name, warning, refusal, c.refusal)
+		}
 	}
 }

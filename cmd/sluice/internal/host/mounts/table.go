@@ -50,6 +50,14 @@ func (t Table) Holding(path string) *Mount {
 	return holder
 }
 
+// Separates reports whether inner can be absent while outer is there. Both are resolved paths, and otherDevice says whether
+// stat gives them different devices. A bind mount can have the same device, and a nested Btrfs subvolume has another.
+func (t Table) Separates(outer, inner string, otherDevice bool) bool {
+	holder := t.Holding(inner)
+	isSubvolume := holder.FSType == "btrfs" && holder == t.Holding(outer)
+	return holder.Mountpoint == inner || (otherDevice && !isSubvolume)
+}
+
 // InContainer reports whether this is the table of an application container. marked is the result of HasEngineMarker.
 //
 // Docker, Podman, containerd and CRI-O mount /etc/hosts and /etc/hostname, unless they are told not to. The marker alone
