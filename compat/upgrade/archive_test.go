@@ -163,6 +163,9 @@ func archiveSettings(release int, host, bucket string) []string {
 	if release >= firstWithZones {
 		settings = append(settings, "broker.rack="+rackOf(host))
 	}
+	if release >= firstWithTopicRestore {
+		settings = append(settings, registeredDefault)
+	}
 	return settings
 }
 

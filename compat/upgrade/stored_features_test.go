@@ -48,7 +48,11 @@ func checkSettings(d *deployment) {
 	all, err := adm.DescribeTopicConfigs(ctx, "configured")
 	d.same("topic settings", d.settingsFrom(kmsg.ConfigSourceDynamicTopicConfig, all, err), "[compression.type=gzip max.message.bytes=3000000]")
 	all, err = adm.DescribeBrokerConfigs(ctx)
-	d.same("broker settings", d.settingsFrom(kmsg.ConfigSourceDynamicDefaultBrokerConfig, all, err), "[message.max.bytes=1500000]")
+	want := []string{"message.max.bytes=1500000"}
+	if d.release >= firstWithTopicRestore {
+		want = append(want, tuning...)
+	}
+	d.same("broker settings", d.settingsFrom(kmsg.ConfigSourceDynamicDefaultBrokerConfig, all, err), want)
 	topics, err := adm.ListTopics(ctx)
 	d.Must(err)
 	d.same("a deleted topic exists", topics.Has("deleted"), false)

@@ -47,6 +47,9 @@ var kinds = []kind{
 	{"a catalog and the scrub's position", firstWithCaches, false, writeCataloged, checkCataloged, resumeCataloged},
 	{"racks for leaders and replication through the bucket", firstWithZones, true, writeZoned, checkZoned, resumeZoned},
 	{"a protected topic", firstWithProtection, false, writeProtected, checkProtected, resumeProtected},
+	{"a restored topic, whose cleanup is suspended", firstWithTopicRestore, false, writeRestored, checkRestored, resumeRestored},
+	{"dynamic settings of level 12", firstWithTopicRestore, false, writeTuning, checkTuning, resumeTuning},
+	{"each node's topic defaults", firstWithTopicRestore, true, writeDefaults, checkDefaults, resumeDefaults},
 	{"the last records", 1, false, createLast, checkLast, resumeLast},
 }
 
