@@ -166,7 +166,7 @@ func TestRecoveryRejectsRootInDirectoryOfAnotherUserOnBinary(t *testing.T) {
 	s := newSite(t, 1)
 	s.Stop(1)
 	s.Must(os.Chown(s.Path(1, "LOCK"), 54321, 54321))
-	s.recoverFails("sudo -u '#54321'", s.Path(1), "--yes")
+	s.recoverFails("belongs to another user", s.Path(1), "--yes")
 }
 
 func TestRecoveryAfterQuorumLoss(t *testing.T) {

@@ -101,6 +101,9 @@ func NewFounding(o FoundOptions) (*Founding, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := f.noteRemoved(id, form, in); err != nil {
+		return nil, err
+	}
 	switch {
 	case form != nil && form.ClusterID != "":
 		m := form.membership()

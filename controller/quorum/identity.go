@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"path"
 	"slices"
@@ -146,6 +147,12 @@ func lostIdentity(img *meta.Image) *Identity {
 	}
 }
 
+// warnOfRemoved reports a file that a start writes again. Whatever has removed it may remove segments too.
+func warnOfRemoved(logger *slog.Logger, dir, name string) {
+	logger.Warn("a file was removed from the data directory, and is written again; stop whatever deletes files there, "+
+		"such as a cleaner of old files", "file", path.Join(dir, name))
+}
+
 // check refuses a configuration that asks for another identity (Q6).
 func (id Identity) check(dir string, w wanted, img *meta.Image) error {
 	if w.clusterID != "" && w.clusterID != id.ClusterID {
@@ -203,6 +210,9 @@ func settleIdentity(o Options, w wanted, img *meta.Image) (Identity, error) {
 	}
 	if err := found.check(o.Dir, w, img); err != nil {
 		return Identity{}, err
+	}
+	if write && img.Version() > 0 {
+		warnOfRemoved(o.Logger, o.Dir, propertiesFile)
 	}
 	if write {
 		err = vfs.WriteFileAtomic(o.FS, path.Join(o.Dir, propertiesFile), found.bytes())

@@ -39,11 +39,16 @@ func OpenStopped(fsys vfs.FS, dir string) (*Stopped, error) {
 	if id == nil {
 		return nil, fmt.Errorf("%s is not a data directory, or is empty: it has no %s", dir, propertiesFile)
 	}
-	d := &Stopped{Identity: *id, Unapplied: make(map[kafkaproto.Offset]meta.Record), fs: fsys, dir: dir}
+	return openStopped(fsys, dir, *id)
+}
+
+func openStopped(fsys vfs.FS, dir string, id Identity) (d *Stopped, err error) {
+	d = &Stopped{Identity: id, Unapplied: make(map[kafkaproto.Offset]meta.Record), fs: fsys, dir: dir}
 	if d.Member, err = Member(fsys, dir); err != nil {
 		return nil, err
 	}
 	d.file, err = readIncarnation(fsys, dir)
+	d.Member = d.Member || d.file.wasMember() // quorum.json may have been removed.
 	return d, err
 }
 

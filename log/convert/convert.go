@@ -99,7 +99,8 @@ func (c *Conversion) inspect() error {
 	case has[formatFile]:
 		return c.checkStopped()
 	case !c.resumed && (has[journalDir] || has[kafkaMetadataDone] || has[kafkaMetadata] && has[kafkaMetadataAside]):
-		return fmt.Errorf("it has files of Sluice but no %s: restore that file, or import a new copy", formatFile)
+		return fmt.Errorf("it has files of Sluice but no %s: if a broker has used it, run `sluice recover` on it; "+
+			"otherwise import a new copy", formatFile)
 	}
 	return nil
 }

@@ -84,6 +84,10 @@ func deletedDir(random io.Reader, dir string, tp kafkaproto.TopicPartition) (str
 func checkFormat(fsys vfs.FS, dir string, hasPartitions bool) error {
 	_, err := readFormat(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
+		if hasPartitions && formatRemoved(fsys, dir) {
+			return fmt.Errorf("files were removed from this Sluice data directory, among them %s: stop whatever deletes files there, "+
+				"such as a cleaner of old files, and run `sluice recover %s`", formatFile, dir)
+		}
 		if hasPartitions {
 			return fmt.Errorf("%s holds partitions but no %s: if Kafka wrote it, "+
 				"run `sluice log import` on a copy of it first", dir, formatFile)
@@ -91,6 +95,27 @@ func checkFormat(fsys vfs.FS, dir string, hasPartitions bool) error {
 		return writeFormat(fsys, dir)
 	}
 	return err
+}
+
+// formatRemoved recognizes a directory that has Sluice's journal, but no format file. That of an unfinished import has a
+// suffix (package convert).
+func formatRemoved(fsys vfs.FS, dir string) bool {
+	isMissing := func(name string) bool {
+		_, err := fsys.Stat(path.Join(dir, name))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return isMissing(formatFile) && !isMissing(journalDir) && isMissing(formatFile+".import") && isMissing(formatFile+".repair")
+}
+
+// FormatRemoved reports whether Dir is a data directory of Sluice that has lost its format file. It needs FS.
+func (o *Options) FormatRemoved() bool { return formatRemoved(o.FS, o.Dir) }
+
+// RestoreFormat writes a removed format file again. The caller holds the directory's lock. It needs FS.
+func (o *Options) RestoreFormat(level feature.Level) error {
+	if !o.FormatRemoved() {
+		return nil
+	}
+	return writeFencedFormat(o.FS, o.Dir, level, false)
 }
 
 func readFormat(fsys vfs.FS, dir string) (feature.Level, error) {

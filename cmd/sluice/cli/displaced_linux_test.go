@@ -154,17 +154,37 @@ func TestRootLeavesAnotherUsersDirectoryAlone(t *testing.T) {
 	}
 	s := newStage(t, "data", "data")
 	s.reset(false)
+	s.must(os.WriteFile(s.target+"/LOCK", []byte("uid: 54321\n"), 0o600))
 	before := s.describe(s.target)
 	for name := range before {
 		s.must(os.Chown(name, 54321, 54321))
 	}
 
 	for _, args := range [][]string{s.serveArgs(), {"log", "import", s.target, "--yes"}} {
-		if r := s.run("", args...); r.code != exitFailed || !strings.Contains(r.errOut, "sudo -u '#54321'") {
+		if r := s.run("", args...); r.code != exitFailed || !strings.Contains(r.errOut, "belongs to another user") {
 			t.Errorf("%v: exit %d\n%s", args, r.code, r.errOut)
 		}
 	}
 	if after := s.describe(s.target); len(after) != len(before) {
 		t.Errorf("%d entries became %d", len(before), len(after))
 	}
+}
+
+func TestRootKeepsItsDirectoryAfterAChown(t *testing.T) {
+	if os.Geteuid() != 0 {
+		isolate.SkipUnlessRequired(t, "changing an owner needs root")
+	}
+	s := newStage(t, "data", "data")
+	s.reset(false)
+	r := s.launch(noHook, s.serveArgs()...)
+	stored := append(s.stored, s.produce(r, "before", 1)...)
+	for name := range s.describe(s.target) { // The stop still writes to the journal, whose times then point to its new owner.
+		if err := os.Chown(name, 54321, 54321); !errors.Is(err, os.ErrNotExist) {
+			s.must(err)
+		}
+	}
+	if code := r.stop(); code != 0 {
+		t.Fatalf("exit %d\n%s", code, r.errOut.String())
+	}
+	s.holds("the directory of a new owner", stored)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/unclean"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"
@@ -70,8 +71,8 @@ then run the command on each machine with the surveys of the others. See "sluice
 	cmd.Flags().BoolVar(&r.restored, "restored", false, "the named brokers were restored from backups")
 	cmd.Flags().StringSliceVar(&r.adopt, "adopt", nil, "forgotten topics to restore from their logs: TOPIC, TOPIC=NEWNAME or '*'")
 	cmd.Flags().StringSliceVar(&r.rewind, "rewind", nil, "partitions to continue from their longest copy, even if deleted records return")
-	cmd.Flags().StringVar(&r.properties, "properties", "", "the broker's settings file, for access to object storage")
-	cmd.Flags().StringArrayVar(&r.overrides, "override", nil, "override a setting of object storage, as key=value; may be repeated")
+	cmd.Flags().StringVar(&r.properties, "properties", "", "the broker's settings file, for object storage and for lost ids")
+	cmd.Flags().StringArrayVar(&r.overrides, "override", nil, "override a setting of that file, as key=value; may be repeated")
 	cmd.Flags().BoolVar(&r.withoutBucket, "without-bucket", false, "recover tiered partitions even if their newest uploads cannot be read")
 	cmd.Flags().BoolVar(&r.survey, "survey", false, "only print a description of DIR for use on another machine")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only list what would be lost")
@@ -135,14 +136,29 @@ func (r *recovery) run(args []string) error {
 	return r.apply(plan)
 }
 
+func (r *recovery) settingsFiles() []string {
+	if r.properties == "" {
+		return nil
+	}
+	return []string{r.properties}
+}
+
 // openBucket opens the store that the settings or the environment name, if any.
 func (r *recovery) openBucket() (closeIdle func(), err error) {
-	var files []string
-	if r.properties != "" {
-		files = append(files, r.properties)
-	}
-	r.bucket, closeIdle, err = r.openStore(files, r.overrides)
+	r.bucket, closeIdle, err = r.openStore(r.settingsFiles(), r.overrides)
 	return closeIdle, err
+}
+
+// settings gives the ids of a new identity.
+func (r *recovery) settings() (*config.Static, error) {
+	layers, err := r.layers(r.settingsFiles(), r.overrides)
+	if err != nil {
+		return nil, err
+	}
+
+	r.say("the node's and the cluster's id are lost; if the broker's settings name them, pass those with --properties or --override")
+	loaded, err := r.brokerConfig(layers, "")
+	return loaded.Static, err
 }
 
 // load opens a data directory or reads a survey.
@@ -160,7 +176,7 @@ func (r *recovery) load(name string) error {
 		}
 		r.opened = append(r.opened, opened)
 		r.say("verifying %s", name)
-		d, err := unclean.Open(datadir.FS(r.dataFS(opened), name), name)
+		d, err := unclean.Open(datadir.FS(r.dataFS(opened), name), name, r.settings)
 		if errors.Is(err, vfs.ErrLocked) {
 			return failf(exitConflict, "%s is in use by a broker, or is named twice; stop the broker first", name)
 		}
@@ -201,6 +217,11 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 		}
 	}
 	var what []string
+	for _, d := range r.dirs {
+		if names := d.Removed(); len(names) > 0 {
+			what = append(what, fmt.Sprintf("the removed files of broker %d (%s)", d.Survey.Broker, strings.Join(names, ", ")))
+		}
+	}
 	if recovered > 0 {
 		what = append(what, count(recovered, "partition")+", giving up the listed offsets")
 	}
@@ -222,6 +243,11 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 		}
 		if err := r.checkPaths(); err != nil { // The prompt may have waited for long.
 			return err
+		}
+		for _, d := range r.dirs {
+			if err := d.RestoreFiles(); err != nil {
+				return err
+			}
 		}
 		if err := plan.Download(r.ctx, r.bucket, r.dirs); err != nil {
 			return err

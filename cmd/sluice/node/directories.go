@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
+	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/store"
@@ -37,6 +38,8 @@ type directories struct {
 	failure  atomic.Pointer[error]
 	// foreignWAL is true if wal/ in the data directory was on another volume at the start.
 	foreignWAL bool
+	// walDevice is the result of otherWALDevice at the start.
+	walDevice uint64
 }
 
 func newDirectories(o Options, walDir string, abort context.CancelFunc) *directories {
@@ -72,7 +75,8 @@ func (d *directories) open() error {
 	}
 	d.pin = pin
 	d.openedAt = d.o.Machine.clock().Now()
-	d.foreignWAL = d.isWALForeign() || d.isWALMounted()
+	d.walDevice = d.otherWALDevice()
+	d.foreignWAL = d.isWALForeign()
 
 	d.tasks.Loop(func(context.Context) time.Duration {
 		if d.checkData() != nil || d.checkWAL() != nil {
@@ -80,6 +84,23 @@ func (d *directories) open() error {
 		}
 		return clock.UntilTick(d.o.Machine.clock().Now(), pathCheckInterval)
 	})(0)
+	return nil
+}
+
+// checkContent anticipates the checks of the controller and the store, because joining a cluster would already have written
+// to a wrong data directory.
+func (d *directories) checkContent() error {
+	if err := quorum.Check(d.o.fs, d.o.Dir, d.o.Static); err != nil {
+		return err
+	}
+
+	o := store.Options{FS: d.o.fs, Dir: d.o.Dir, WALDir: d.walDir}
+	if _, err := o.CheckWALDir(); err != nil {
+		return err
+	}
+	if err := o.CheckDir(); err != nil {
+		return fmt.Errorf("open data directory %s: %w", d.o.Dir, err)
+	}
 	return nil
 }
 
@@ -110,8 +131,8 @@ func (d *directories) checkWAL() error {
 		"the data directory has all records; %s", displaced, seeDisplaced))
 }
 
-// isWALForeign reports whether a mount or a link puts wal/ on another volume than the data directory that contains it.
-func (d *directories) isWALForeign() bool {
+// otherWALDevice returns the device of wal/ if that is not the device of the data directory that contains it, or else 0.
+func (d *directories) otherWALDevice() uint64 {
 	device := func(name string) *syscall.Stat_t {
 		info, err := d.o.machineFS.Stat(name)
 		if err != nil {
@@ -122,17 +143,30 @@ func (d *directories) isWALForeign() bool {
 	}
 
 	data, log := device(d.o.Dir), device(path.Join(d.o.Dir, "wal"))
-	return d.walDir == "" && data != nil && log != nil && data.Dev != log.Dev
+	if d.walDir != "" || data == nil || log == nil || data.Dev == log.Dev {
+		return 0
+	}
+	return uint64(log.Dev) //nolint:unconvert // The type depends on the platform.
 }
 
-// isWALMounted also finds a bind mount from the data directory's own device, such as a container's second volume.
-// It reads the mount table, so only the start calls it.
-func (d *directories) isWALMounted() bool {
-	name, err := filepath.Abs(filepath.Join(d.o.Dir, "wal"))
-	if err == nil {
-		name, err = filepath.EvalSymlinks(name)
+// isWALForeign reports whether a mount or a link puts wal/ on another volume. It reads the mount table, so only the start calls it.
+func (d *directories) isWALForeign() bool {
+	data, _, errData := mounts.Resolve(d.o.Dir)
+	log, missing, errLog := mounts.Resolve(filepath.Join(d.o.Dir, "wal"))
+	if d.walDir != "" || errData != nil || errLog != nil || missing != "" {
+		return d.walDevice != 0
 	}
-	return d.walDir == "" && err == nil && mounts.Read().Holding(name).Mountpoint == name
+	return mounts.Read().Separates(data, log, d.walDevice != 0)
+}
+
+// recordUser follows the store's lock.
+func (d *directories) recordUser() {
+	if d.pin == nil {
+		return
+	}
+	if err := datadir.RecordUser(d.o.machineFS, d.o.Dir); err != nil {
+		d.o.Logger.Debug("failed to note the broker's user in the lock file", "error", err)
+	}
 }
 
 // avoidForeignWAL disables a log that is on another volume without sluice.wal.dir. Nothing ties the two volumes together,
@@ -149,7 +183,7 @@ func (d *directories) avoidForeignWAL(o *store.Options) {
 
 // checkOwnWAL lets the broker stop cleanly if a volume has come to hide the log in the data directory.
 func (d *directories) checkOwnWAL() error {
-	if d.foreignWAL || !d.isWALForeign() {
+	if device := d.otherWALDevice(); d.foreignWAL || device == 0 || device == d.walDevice {
 		return nil
 	}
 	return d.fail(fmt.Errorf("another volume now hides wal/ in the data directory %s; the broker stops cleanly, after which "+

@@ -155,11 +155,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.dirs.open(); err != nil {
 		return err
 	}
-	if err := quorum.Check(fsys, n.o.Dir, n.o.Static); err != nil {
-		return err
-	}
-	// The store checks this again, but joining a cluster would already have written to a wrong data directory.
-	if _, err := (&store.Options{FS: fsys, Dir: n.o.Dir, WALDir: n.config.Broker().WALDir}).CheckWALDir(); err != nil {
+	if err := n.dirs.checkContent(); err != nil {
 		return err
 	}
 	n.config.Pin(map[string]string{"log.dirs": n.o.Dir})
@@ -179,6 +175,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.assemble(ctx); err != nil {
 		return err
 	}
+	n.dirs.recordUser()
 	if err := n.bootstrapUsers(ctx); err != nil {
 		return err
 	}

@@ -2,8 +2,10 @@ package unclean
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 
@@ -55,7 +57,7 @@ func (p *Plan) deletedTopics() map[kafkaproto.TopicID]bool {
 }
 
 // forgottenTopics finds the logs of unknown partitions, sorted by topic, and marks the topics that the operator has named.
-func (p *Plan) forgottenTopics() ([]*forgottenTopic, error) {
+func (p *Plan) forgottenTopics(byName map[string]kafkaproto.TopicID) ([]*forgottenTopic, error) {
 	known, taken := make(map[kafkaproto.TopicID]int32), make(map[string]bool)
 	for _, a := range p.newest.Assignments {
 		known[a.ID.Topic]++
@@ -66,7 +68,7 @@ func (p *Plan) forgottenTopics() ([]*forgottenTopic, error) {
 	for _, broker := range slices.Sorted(maps.Keys(p.surveys)) {
 		s := p.surveys[broker]
 		for _, c := range slices.Concat(slices.Collect(maps.Values(s.Copies)), s.Others) {
-			id := c.ID.Topic
+			id := cmp.Or(c.ID.Topic, byName[c.Directory])
 			if id.IsZero() || c.ID == metadata || c.Directory == "" || strings.HasSuffix(c.Directory, lostSuffix) && !c.Interrupted ||
 				c.ID.Partition < known[id] || c.ID.Partition >= known[id]+meta.MaxPartitionsPerCommand || p.deleted[id] {
 				continue
@@ -74,6 +76,9 @@ func (p *Plan) forgottenTopics() ([]*forgottenTopic, error) {
 			t := cmp.Or(found[id], &forgottenTopic{id: id, known: known[id], copies: make(map[int32][]*candidate)})
 			t.name = max(t.name, c.Topic) // the name of a directory that is set aside may be shortened
 			found[id], t.count = t, max(t.count, c.ID.Partition+1)
+			if byName[c.Directory] == id {
+				t.count = max(t.count, p.highestUnidentified(c.Topic)+1)
+			}
 			t.copies[c.ID.Partition] = append(t.copies[c.ID.Partition], &candidate{Copy: c, broker: broker})
 		}
 	}
@@ -86,6 +91,45 @@ func (p *Plan) forgottenTopics() ([]*forgottenTopic, error) {
 		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.id.String(), b.id.String()))
 	})
 	return topics, p.markWanted(topics, taken)
+}
+
+// idsByName gives a topic id to each directory that has lost its partition.metadata, unless the metadata knows its topic's
+// name. That is the id of the topic's other directories, or else one that every machine derives alike from the surveys.
+func (p *Plan) idsByName() map[string]kafkaproto.TopicID {
+	known := map[string]bool{meta.ClusterMetadata: true}
+	for _, a := range p.newest.Assignments {
+		known[a.Topic] = true
+	}
+
+	var nameless []salvage.Copy
+	ofTopic := make(map[string]kafkaproto.TopicID)
+	for _, s := range p.surveys {
+		for _, c := range slices.Concat(slices.Collect(maps.Values(s.Copies)), s.Others) {
+			isInPlace := c.Directory == kafkaproto.TopicPartition{Topic: c.Topic, Partition: c.ID.Partition}.String()
+			switch {
+			case !isInPlace || known[c.Topic]:
+			case c.ID.Topic.IsZero():
+				nameless = append(nameless, c)
+			case c.ID.Topic.String() > ofTopic[c.Topic].String() || ofTopic[c.Topic].IsZero():
+				ofTopic[c.Topic] = c.ID.Topic
+			}
+		}
+	}
+
+	ids := make(map[string]kafkaproto.TopicID)
+	for _, c := range nameless {
+		seed := sha256.Sum256(fmt.Append(nil, p.newest.Cluster, " ", p.newest.metadata().End, " ", c.Topic))
+		derived, _ := kafkaproto.NewTopicID(rand.NewChaCha8(seed)) // That source never fails.
+		ids[c.Directory] = cmp.Or(ofTopic[c.Topic], derived)
+	}
+	return ids
+}
+
+func (p *Plan) highestUnidentified(topic string) (highest int32) {
+	for _, s := range p.surveys {
+		highest = max(highest, s.Unidentified[topic])
+	}
+	return min(highest, meta.MaxPartitionsPerCommand-1)
 }
 
 // markWanted interprets Facts.Adopt. taken holds the names of the known topics.

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/overlay"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -30,30 +31,47 @@ type Directory struct {
 	walDir     string    // see store.Options.LocateWAL
 	lock       io.Closer // nil while the directory has no lock file, as a backup may not
 	controller *quorum.Stopped
+	removed    removedFiles
+	settings   func() (*config.Static, error)
 	image      *meta.Image
 	names      map[kafkaproto.PartitionID]kafkaproto.TopicPartition // of the local partitions that the metadata knows
 }
 
 // Open runs the log recovery of a normal start in memory, and then verifies every batch. It changes no file.
-func Open(fsys vfs.FS, dir string) (*Directory, error) {
-	d := &Directory{fs: fsys, dir: dir}
+// It calls settings only for a single node that has lost both its identity and its metadata.
+func Open(fsys vfs.FS, dir string, settings func() (*config.Static, error)) (*Directory, error) {
+	d := &Directory{fs: fsys, dir: dir, settings: settings}
 	var err error
 	if _, missing := fsys.Stat(path.Join(dir, lockFile)); !errors.Is(missing, fs.ErrNotExist) {
 		err = d.takeLock()
 	}
 	if err == nil {
-		d.controller, err = quorum.OpenStopped(fsys, dir)
-	}
-	if err == nil {
-		d.walDir, err = (&store.Options{FS: fsys, Dir: dir}).LocateWAL()
-	}
-	if err == nil {
-		err = d.withStore(overlay.New(fsys, dir, d.walDir), d.survey)
+		err = d.inspect()
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
+}
+
+func (d *Directory) inspect() (err error) {
+	d.removed = findRemoved(d.fs, d.dir)
+	open := quorum.OpenStopped
+	if d.removed.identity {
+		open = quorum.OpenUnidentified
+	}
+	if d.controller, err = open(d.fs, d.dir); err != nil {
+		return err
+	}
+	if d.walDir, err = (&store.Options{FS: d.fs, Dir: d.dir}).LocateWAL(); err != nil {
+		return err
+	}
+
+	inMemory := overlay.New(d.fs, d.dir, d.walDir)
+	if err := d.removed.restoreForStore(inMemory, d.dir, feature.Newest()); err != nil {
+		return err
+	}
+	return d.withStore(inMemory, d.survey)
 }
 
 // Close releases the directory.
@@ -107,10 +125,6 @@ func (d *Directory) survey(s *store.Store) error {
 	if err != nil {
 		return err
 	}
-	if c.Member && level < feature.Level5 {
-		return fmt.Errorf("the directory is at feature level %d, and recovering a cluster needs level 5; use `sluice log survive` "+
-			`(see "Recovery below level 5" in "sluice docs reference/changelog")`, level)
-	}
 	metadata, tp := quorum.MetadataPartition()
 	if err := s.AttachKeptEntries(metadata, tp); err != nil {
 		return err
@@ -118,6 +132,18 @@ func (d *Directory) survey(s *store.Store) error {
 	var log salvage.Copy
 	if d.image, log, err = c.Metadata(s); err != nil {
 		return err
+	}
+	if d.removed.format && d.image.Version() > 0 { // Without metadata, the newest level keeps older releases out.
+		level = d.image.FeatureLevel()
+	}
+	if c.Member && level < feature.Level5 {
+		return fmt.Errorf("the directory is at feature level %d, and recovering a cluster needs level 5; use `sluice log survive` "+
+			`(see "Recovery below level 5" in "sluice docs reference/changelog")`, level)
+	}
+	if d.removed.identity {
+		if err := c.Identify(d.image, d.settings); err != nil {
+			return err
+		}
 	}
 	d.names = make(map[kafkaproto.PartitionID]kafkaproto.TopicPartition)
 	for _, id := range s.Partitions() {
@@ -134,6 +160,9 @@ func (d *Directory) survey(s *store.Store) error {
 		Copies: map[string]salvage.Copy{metadata.String(): log},
 	}
 	if err := d.surveyPartitions(s); err != nil {
+		return err
+	}
+	if err := d.surveyUnidentified(); err != nil {
 		return err
 	}
 	err = d.weighEarlierMetadata(s)

@@ -116,8 +116,9 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 	if err := p.add(surveys); err != nil {
 		return nil, err
 	}
-	p.others, p.deleted = indexOthers(surveys), p.deletedTopics()
-	forgotten, err := p.forgottenTopics()
+	byName := p.idsByName()
+	p.others, p.deleted = indexOthers(surveys, byName), p.deletedTopics()
+	forgotten, err := p.forgottenTopics(byName)
 	if err == nil {
 		err = p.planMetadata(slices.ContainsFunc(forgotten, func(t *forgottenTopic) bool { return t.wanted }))
 	}

@@ -28,12 +28,14 @@ type otherKey struct {
 	name   string
 }
 
-func indexOthers(surveys []*Survey) otherCopies {
+// indexOthers takes the result of Plan.idsByName.
+func indexOthers(surveys []*Survey, byName map[string]kafkaproto.TopicID) otherCopies {
 	index := make(otherCopies)
 	for _, s := range surveys {
 		for _, c := range s.Others {
 			key := otherKey{broker: s.Broker, id: c.ID}
-			if c.ID.Topic.IsZero() {
+			key.id.Topic = cmp.Or(c.ID.Topic, byName[c.Directory])
+			if key.id.Topic.IsZero() {
 				key = otherKey{broker: s.Broker, name: c.Directory}
 			}
 			index[key] = append(index[key], c)

@@ -35,6 +35,8 @@ type Survey struct {
 	Copies map[string]salvage.Copy `json:"copies"`
 	// Others are the partition directories that no log uses, such as those that were set aside.
 	Others []salvage.Copy `json:"other_copies,omitempty"`
+	// Unidentified has, by topic, the highest partition whose directory lacks a partition.metadata. Others omits the empty ones.
+	Unidentified map[string]int32 `json:"unidentified,omitempty"`
 	// JournalLost means that the logs may have lost their ends unnoticed.
 	JournalLost bool `json:"journal_lost,omitempty"`
 	// Level is the feature level of the data directory.
