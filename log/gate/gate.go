@@ -81,6 +81,9 @@ func (g *Gate) Pass(what string, why Reason, remove func() error) error {
 	if err := g.objection(why); err != nil {
 		return fmt.Errorf("%w: %s, for the reason %s: %w", ErrRejected, what, why, err)
 	}
+	if g != nil && why.setting != "" { // first, because remove may only propose the deletion
+		g.log.Info("deleting records", "what", what, "setting", why.setting)
+	}
 	err := remove()
 	if err == nil && g != nil {
 		g.passed[why.kind].Add(1)

@@ -20,6 +20,9 @@ type Config struct {
 	RetentionBytes int64         // retention.bytes; zero or negative: no bound
 	RetentionAge   time.Duration // retention.ms; zero or negative: no bound
 
+	// These name the setting and value behind each limit of retention and of local retention. A deletion logs them.
+	AgeSetting, BytesSetting, LocalAgeSetting, LocalBytesSetting string
+
 	// Compact and Delete are cleanup.policy; both false means delete.
 	Compact, Delete   bool
 	DeleteRetention   time.Duration // delete.retention.ms; 1 day

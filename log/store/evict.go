@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"log/slog"
 	"math"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -14,9 +15,10 @@ import (
 )
 
 // locallyExpired applies local retention to the segments below an offset. It returns how many may go, the active one
-// included, and the offset after them.
-func (l *Log) locallyExpired(below kafkaproto.Offset, nowMs int64) (n int, next kafkaproto.Offset) {
-	t := l.config.Load().Tiering
+// included, the offset after them, and the settings that ask for it.
+func (l *Log) locallyExpired(below kafkaproto.Offset, nowMs int64) (n int, next kafkaproto.Offset, setting string) {
+	c := l.config.Load()
+	t := c.Tiering
 	p := retention.Policy{Start: l.StartOffset(), Bytes: t.LocalBytes, HeldFrom: math.MaxInt64}
 	if t.LocalAge > 0 {
 		p.AgeMs = max(t.LocalAge.Milliseconds(), 1)
@@ -31,8 +33,10 @@ func (l *Log) locallyExpired(below kafkaproto.Offset, nowMs int64) (n int, next 
 	l.written.local.Limit(infos, retentionTimes(l.store, nowMs))
 	if n = retention.Expired(infos, p, below, nowMs); n > 0 {
 		next = infos[n-1].Next
+		age, bytes := retention.Limits(infos, n, p, nowMs)
+		setting = limitSettings(age, c.LocalAgeSetting, bytes, c.LocalBytesSetting)
 	}
-	return n, next
+	return n, next, setting
 }
 
 // evictable counts the local segments at the front that are uploaded, which is up to end, and may go, the active one included.
@@ -42,7 +46,7 @@ func (l *Log) evictable(end kafkaproto.Offset, nowMs int64) int {
 		return 0
 	}
 	end = min(end, l.HighWatermark())
-	n, next := l.locallyExpired(end, nowMs)
+	n, next, _ := l.locallyExpired(end, nowMs)
 	if n == 0 && !l.evicted() {
 		return 0
 	}
@@ -91,6 +95,7 @@ func (l *Log) evict(nowMs int64) error {
 func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 	confirmed := l.uploadedEnd(l.Remote())
 	n := l.evictable(confirmed, nowMs)
+	cause := l.evictionCause(confirmed, nowMs)
 	if !l.store.LowOnSpace() {
 		n = l.list.Released(n)
 	}
@@ -141,9 +146,19 @@ func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 		l.mu.Lock()
 		g, commit := l.committedLocked()
 		l.mu.Unlock()
-		l.store.log.Info("deleted uploaded segments", "partition", l.tp.String(), "segments", n, "local_start", int64(remote.LocalStart))
+		l.store.log.Info("deleted uploaded segments", "partition", l.tp.String(), "segments", n, "local_start", int64(remote.LocalStart), cause)
 		return l.removeFirst(n, logStartAt(g, commit)) // tiering may have ended meanwhile
 	})
+}
+
+// evictionCause is the log attribute that says why uploaded segments up to end are deleted.
+func (l *Log) evictionCause(end kafkaproto.Offset, nowMs int64) slog.Attr {
+	if l.store.space.tight.Load() {
+		return slog.String("reason", "the disk is low on space")
+	}
+
+	_, _, setting := l.locallyExpired(min(end, l.HighWatermark()), nowMs)
+	return causeOf(setting, "the bucket has them")
 }
 
 // remoteInfos describes the offsets below a view's local segments for retention, which counts each offset once. While
@@ -184,11 +199,11 @@ func (l *Log) expireEvicted(nowMs int64) error {
 	if !started || !l.evicted() {
 		return nil
 	}
-	due := l.startAllowed(nowMs)
+	due, setting := l.startAllowed(nowMs)
 	if due <= l.StartOffset() {
 		return nil
 	}
-	return l.Gate().Pass(fmt.Sprintf("%s before offset %d", l.tp, due), retentionRule, func() error { return l.DeleteRecords(due) })
+	return l.Gate().Pass(fmt.Sprintf("%s before offset %d", l.tp, due), retentionRule.Because(setting), func() error { return l.DeleteRecords(due) })
 }
 
 // unsharedStart returns this replica's log start if the end of tiering has raised it and the other replicas may not

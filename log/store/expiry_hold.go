@@ -26,7 +26,7 @@ func (l *Log) HoldExpiry(owner string, below kafkaproto.Offset) {
 
 // HeldExpiry returns the offset below which the limits would delete now, or 0 if the owner's hold keeps nothing back.
 func (l *Log) HeldExpiry(owner string) kafkaproto.Offset {
-	due := l.startDue(l.store.nowMs())
+	due, _ := l.startDue(l.store.nowMs())
 	l.holds.mu.Lock()
 	defer l.holds.mu.Unlock()
 	if due <= max(l.holds.allowed[owner], l.StartOffset()) {

@@ -50,6 +50,8 @@ type Event struct {
 	// Ticket, of Synced in the replicated form: writes up to this one are durable.
 	Ticket Ticket
 	Err    error
+	// Setting, of StartDue, names the limits that ask for the deletion, with their values.
+	Setting string
 }
 
 // Log is one partition's records.

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,15 +53,15 @@ func (l *Log) expire(nowMs int64) error {
 		return err
 	}
 	if l.raft.on.Load() {
-		if due := l.startAllowed(nowMs); due > l.StartOffset() {
-			l.tell(Event{Kind: StartDue, Offset: due}) // the leader's engine proposes it (ruling 15)
+		if due, setting := l.startAllowed(nowMs); due > l.StartOffset() {
+			l.tell(Event{Kind: StartDue, Offset: due, Setting: setting}) // the leader's engine proposes it (ruling 15)
 		} else if start := l.unsharedStart(); start > 0 {
 			l.tell(Event{Kind: StartDue, Offset: start})
 		}
 	} else if err := l.expireEvicted(nowMs); err != nil {
 		return err
 	}
-	n := l.deletable(nowMs)
+	n, _ := l.deletable(nowMs)
 	if l.list.Pinned() {
 		return nil // a snapshot of it is being shipped
 	}
@@ -83,10 +84,11 @@ func (l *Log) expire(nowMs int64) error {
 }
 
 // expired applies the retention rule to the local segments, or to all. It returns how many may go, the active one
-// included, and the offset after them.
-func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, next kafkaproto.Offset) {
+// included, the offset after them, and the settings that ask for it.
+func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, next kafkaproto.Offset, setting string) {
 	allowed := l.Gate().Allows(retentionRule) // before the settings, which change before they are confirmed
-	if c := l.config.Load(); c.Delete && allowed {
+	c := l.config.Load()
+	if c.Delete && allowed {
 		if p.Bytes = c.RetentionBytes; c.RetentionAge > 0 {
 			p.AgeMs = max(c.RetentionAge.Milliseconds(), 1)
 		}
@@ -99,29 +101,52 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 	l.written.local.Limit(infos, retentionTimes(l.store, nowMs))
 	if !onlyLocal && (p.AgeMs > 0 || p.Bytes > 0) {
 		if l.remote.oldest.Load().retained(view, p, retentionTimes(l.store, nowMs)) {
-			return 0, 0
+			return 0, 0, ""
 		}
 		remote, err := l.remoteInfos(view, nowMs)
 		if err != nil {
-			return 0, 0 // a segment has just gone, or the next read reports the fault
+			return 0, 0, "" // a segment has just gone, or the next read reports the fault
 		}
 		infos = append(remote, infos...)
 		l.remote.oldest.Store(findOldestObject(view, remote, retention.Expired(infos, p, hw, nowMs)))
 	}
 	if n = retention.Expired(infos, p, hw, nowMs); n > 0 {
 		next = infos[n-1].Next
+		age, bytes := retention.Limits(infos, n, p, nowMs)
+		setting = limitSettings(age, c.AgeSetting, bytes, c.BytesSetting)
 	}
-	return n, next
+	return n, next, setting
+}
+
+// limitSettings joins the settings of the limits that were exceeded.
+func limitSettings(age bool, ageSetting string, bytes bool, bytesSetting string) string {
+	switch {
+	case age && bytes:
+		return ageSetting + ", " + bytesSetting
+	case age:
+		return ageSetting
+	case bytes:
+		return bytesSetting
+	}
+	return ""
+}
+
+// causeOf is the log attribute for deleted segments: the setting if there is one, or else the other reason.
+func causeOf(setting, otherwise string) slog.Attr {
+	if setting != "" {
+		return slog.String("setting", setting)
+	}
+	return slog.String("reason", otherwise)
 }
 
 // deletable counts the local segments at the front that may go, the active one included.
-func (l *Log) deletable(nowMs int64) int {
+func (l *Log) deletable(nowMs int64) (n int, setting string) {
 	p := retention.Policy{Start: l.decidedStart(), HeldFrom: -1}
 	if l.appliesLimits() {
 		p.HeldFrom = l.mayExpire()
 	}
-	n, _ := l.expired(true, p, nowMs)
-	return n
+	n, _, setting = l.expired(true, p, nowMs)
+	return n, setting
 }
 
 // appliesLimits reports whether retention deletes segments directly. Otherwise the leader moves the log start first.
@@ -139,24 +164,25 @@ func (l *Log) retainSoon() {
 
 // startDue is where the log of a replicated partition would begin if what is too old or too much were
 // gone.
-func (l *Log) startDue(nowMs int64) kafkaproto.Offset {
+func (l *Log) startDue(nowMs int64) (due kafkaproto.Offset, setting string) {
 	start := l.StartOffset()
-	_, due := l.expired(false, retention.Policy{Start: start, HeldFrom: math.MaxInt64}, nowMs)
-	return max(start, due)
+	_, due, setting = l.expired(false, retention.Policy{Start: start, HeldFrom: math.MaxInt64}, nowMs)
+	return max(start, due), setting
 }
 
 // startAllowed is startDue within the holds. A log that is held at its start needs no manifest.
-func (l *Log) startAllowed(nowMs int64) kafkaproto.Offset {
+func (l *Log) startAllowed(nowMs int64) (due kafkaproto.Offset, setting string) {
 	if held := l.mayExpire(); held <= l.StartOffset() {
-		return held
+		return held, ""
 	}
-	return min(l.startDue(nowMs), l.mayExpire())
+	due, setting = l.startDue(nowMs)
+	return min(due, l.mayExpire()), setting
 }
 
 // deleteSegments removes the segments at the front that may go. The window and the log start are
 // durable before the first file goes (ruling 15). The caller holds dirMu.
 func (l *Log) deleteSegments(nowMs int64) error {
-	n := l.deletable(nowMs)
+	n, setting := l.deletable(nowMs)
 	if !l.store.LowOnSpace() {
 		n = l.list.Released(n)
 	}
@@ -186,7 +212,7 @@ func (l *Log) deleteSegments(nowMs int64) error {
 			return err
 		}
 		l.store.log.Info("deleted segments", "partition", l.tp.String(), "segments", n, "start",
-			int64(start))
+			int64(start), causeOf(setting, "the log start has passed them"))
 		return l.removeFirst(n, start)
 	})
 }

@@ -50,7 +50,7 @@ func TestRetentionKeepsARecordThatArrivesDuringTheCheck(t *testing.T) {
 		appendTo(t, l, values(clk.Now().UnixMilli(), "young"))
 		commitAll(t, l)
 	}
-	if due := l.startDue(clk.Now().UnixMilli()); due != 1 || l.EndOffset() != 3 {
+	if due, _ := l.startDue(clk.Now().UnixMilli()); due != 1 || l.EndOffset() != 3 {
 		t.Errorf("the log is to start at %d and ends at %d, want 1 and 3", due, l.EndOffset())
 	}
 }

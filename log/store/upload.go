@@ -297,7 +297,7 @@ func (l *Log) Backlog() (Backlog, error) {
 		return b, l.readFailed(err)
 	}
 	if !c.Compact {
-		_, next := l.locallyExpired(hw, nowMs)
+		_, next, _ := l.locallyExpired(hw, nowMs)
 		b.RetentionWaits = next > b.From
 	} else if at := max(segmentAt(segs, b.From), 0); p.State == bucket.Backup && at < len(segs)-1 {
 		first, _ := segs[at].FirstTimestamp()

@@ -200,7 +200,8 @@ func (r *replicated) observe(ev store.Event) {
 		r.p.wake()
 	case store.StartDue:
 		if r.lead.Load().Ready || r.shortage.starving.Load() { // the no-op may be waiting for this space
-			_ = r.p.Trim(min(ev.Offset, r.p.HighWatermark()), gate.Rule("retention.ms or retention.bytes")) // the next check repeats it
+			why := gate.Rule("retention.ms or retention.bytes").Because(ev.Setting)
+			_ = r.p.Trim(min(ev.Offset, r.p.HighWatermark()), why) // the next check repeats it
 		}
 	}
 }

@@ -297,7 +297,7 @@ func (c *Cleaner) clean(j Job) (kafkaproto.Offset, error) {
 	c.env.Logger.Info("cleaned log", "partition", j.log.TP().String(), "from", int64(j.from), "to",
 		int64(p.end),
 		"keys", p.keys.n, "map", len(p.keys.slots)*SlotBytes, "before", p.before, "after", p.after, "took",
-		c.env.Clock.Now().Sub(begun).String())
+		c.env.Clock.Now().Sub(begun).String(), "reason", "cleanup.policy includes compact")
 	return p.end, nil
 }
 

@@ -38,6 +38,26 @@ func Expired(segs []segments.Info, p Policy, hw kafkaproto.Offset, nowMs int64) 
 	return len(segs)
 }
 
+// Limits reports which limits have expired the first n segments, where n is a result of Expired. It ignores the segments
+// before the log start.
+func Limits(segs []segments.Info, n int, p Policy, nowMs int64) (age, bytes bool) {
+	for i, s := range segs[:n] {
+		end := s.Next
+		if i < len(segs)-1 {
+			end = segs[i+1].Base
+		}
+
+		switch {
+		case end <= p.Start:
+		case p.AgeMs > 0 && ageMs(s, nowMs) > p.AgeMs:
+			age = true
+		default:
+			bytes = true
+		}
+	}
+	return age, bytes
+}
+
 // ageMs counts from the largest timestamp, or from the last write while that timestamp is in the future, because
 // clients' clocks may be ahead. An early last write alone proves nothing: the broker's clock may have been behind.
 // A segment with neither has no age.

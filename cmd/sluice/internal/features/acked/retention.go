@@ -33,6 +33,7 @@ type Retention struct {
 	rolls    map[kafkaproto.PartitionID]lastRoll  // used only by the loop
 	marks    map[kafkaproto.PartitionID]startMark // likewise
 	unproven unproven                             // likewise
+	logged   loggedTrims                          // likewise
 	delays   *delays                              // likewise, except for rewind
 	lost     atomic.Pointer[map[string]int64]     // by topic
 	blocked  atomic.Pointer[[]blockage]           // in the last round
@@ -237,7 +238,7 @@ func (r *Retention) trim(due []deletion) {
 			mark.start = max(mark.start, d.before)
 			r.marks[d.partition.ID()] = mark
 		}
-		err := d.partition.Trim(d.before, ruleFor(d.partition))
+		err := d.partition.Trim(d.before, ruleFor(d.partition).Because(r.settingToLog(d.partition)))
 		r.env.Jobs.Report(jobs.Job{Name: "acked_retention", Partition: d.partition.TP()}, err)
 		if err != nil {
 			r.log.Warn("failed to delete acknowledged records; retrying", "partition", d.partition.TP().String(), "error", err)

@@ -23,6 +23,7 @@ type settings struct {
 // facts are the machine's view of a partition at one moment.
 type facts struct {
 	gate *gate.Gate
+	tp   kafkaproto.TopicPartition
 	settings
 	now   time.Duration // monotonic
 	nowMs int64

@@ -254,7 +254,12 @@ func (j job) drop(ctx context.Context) error {
 	if !ok || f.state() != bucket.Off {
 		return nil
 	}
-	return f.gate.Pass("the objects of a partition", dropRule, func() error { return j.publish(ctx, &f, new(bucket.Manifest), upload{}) })
+
+	why := dropRule.Because("remote.storage.enable=false")
+	if f.enabled {
+		why = dropRule.Because("cleanup.policy=compact")
+	}
+	return f.gate.Pass("the objects of "+f.tp.String(), why, func() error { return j.publish(ctx, &f, new(bucket.Manifest), upload{}) })
 }
 
 func (j job) renew(ctx context.Context, f *facts) error {

@@ -115,7 +115,7 @@ func (p *partition) observe() facts {
 			objectBytes: min(int64(c.SegmentBytes), maxObjectBytes), mergeSpan: min(c.SegmentAge, maxMergeSpan),
 			maxCompactionLag: c.MaxCompactionLag, interval: broker.UploadInterval, deleteDelay: broker.DeleteDelay,
 		},
-		now: o.Clock.Steady(), nowMs: clock.Stamp(o.Clock), owned: o.Owned(), level: o.Level(),
+		tp: l.TP(), now: o.Clock.Steady(), nowMs: clock.Stamp(o.Clock), owned: o.Owned(), level: o.Level(),
 		committed: l.Remote(), epochAt: l.EpochOf, localBytes: l.Size(), gate: l.Gate(),
 	}
 	// A deletion raises both starts. In this order it cannot look as if retained records had left the disk.
