@@ -143,8 +143,11 @@ func (b *Broker) arguments() []string {
 		"listeners=PLAINTEXT://" + b.options.Address,
 		"log.dirs=" + b.DataDir(),
 	}, b.options.Overrides...)
-	for _, o := range overrides {
-		arguments = append(arguments, "--override", o)
+	for i, o := range overrides {
+		key, _, _ := strings.Cut(o, "=")
+		if !slices.ContainsFunc(overrides[i+1:], func(later string) bool { return strings.HasPrefix(later, key+"=") }) { // The broker would warn.
+			arguments = append(arguments, "--override", o)
+		}
 	}
 	return append(arguments, b.options.Args...)
 }

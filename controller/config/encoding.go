@@ -11,14 +11,14 @@ import (
 // ReadLayer parses a broker's properties file, and notes the settings that Kafka would read differently.
 func ReadLayer(name string, r io.Reader) (Layer, error) {
 	var text bytes.Buffer
-	values, err := ParseProperties(io.TeeReader(r, &text))
+	layer, err := parseLayer(io.TeeReader(r, &text))
 	if err != nil {
 		return Layer{}, err
 	}
-	layer := Layer{Name: name, Values: values}
+	layer.Name = name
 	kafka, _ := parseDecoded(latin1(text.Bytes())) // If Kafka cannot parse the file, it reads every setting differently.
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if value, ok := kafka[key]; !ok || value != values[key] {
+	for _, key := range slices.Sorted(maps.Keys(layer.Values)) {
+		if value, ok := kafka.Values[key]; !ok || value != layer.Values[key] {
 			layer.notLatin1 = append(layer.notLatin1, key)
 		}
 	}

@@ -23,36 +23,41 @@ const MaxPropertiesBytes = 4 << 20
 //
 // A key given twice keeps its last value.
 func ParseProperties(r io.Reader) (map[string]string, error) {
+	layer, err := parseLayer(r)
+	return layer.Values, err
+}
+
+func parseLayer(r io.Reader) (Layer, error) {
 	text, err := io.ReadAll(io.LimitReader(r, MaxPropertiesBytes+1))
 	if err != nil {
-		return nil, fmt.Errorf("read properties: %w", err)
+		return Layer{}, fmt.Errorf("read properties: %w", err)
 	}
 	if len(text) > MaxPropertiesBytes {
-		return nil, fmt.Errorf("properties are larger than %d bytes", MaxPropertiesBytes)
+		return Layer{}, fmt.Errorf("properties are larger than %d bytes", MaxPropertiesBytes)
 	}
 	decoded, err := decodeText(text)
 	if err != nil {
-		return nil, err
+		return Layer{}, err
 	}
 	return parseDecoded(decoded)
 }
 
-func parseDecoded(decoded string) (map[string]string, error) {
-	values := make(map[string]string)
+func parseDecoded(decoded string) (Layer, error) {
+	layer := Layer{Values: make(map[string]string)}
 	lines := logicalLines{rest: decoded}
 	for lines.next() {
 		rawKey, rawValue := splitPair(lines.line)
 		key, err := unescape(rawKey)
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", lines.number, err)
+			return Layer{}, fmt.Errorf("line %d: %w", lines.number, err)
 		}
 		value, err := unescape(rawValue)
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", lines.number, err)
+			return Layer{}, fmt.Errorf("line %d: %w", lines.number, err)
 		}
-		values[key] = value
+		layer.Set(key, value)
 	}
-	return values, nil
+	return layer, nil
 }
 
 // decodeText reads UTF-8, and anything else as Latin-1, which is what Kafka assumes. UTF-16 is rejected: as Latin-1 it

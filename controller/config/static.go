@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,8 +18,11 @@ import (
 type Layer struct {
 	Name   string
 	Values map[string]string
+	// Defaults marks values that the user has not chosen, so that overriding them causes no warning.
+	Defaults bool
 
-	notLatin1 []string // see ReadLayer
+	notLatin1 []string     // see ReadLayer
+	repeated  []assignment // the values that Set has replaced
 }
 
 // Warning is one thing about the static configuration that the operator should read.
@@ -25,6 +30,8 @@ type Warning struct {
 	// Key is the key it is about; "" when it is about several.
 	Key  string
 	Text string
+	// Ignored is true if the key is unknown or its value is overridden. The text then holds no secret.
+	Ignored bool
 }
 
 // Static is what the process was started with: file, environment and overrides, checked. It never
@@ -32,6 +39,7 @@ type Warning struct {
 type Static struct {
 	values map[string]string // canonical spelling
 	origin map[string]string // key -> name of its layer
+	chosen []assignment      // the values of the user that no other static one overrides
 }
 
 // NewStatic checks and joins layers; a later layer wins. An unknown key is a warning with the
@@ -43,7 +51,7 @@ func NewStatic(layers ...Layer) (*Static, []Warning, error) {
 			s.values[name], s.origin[name] = value, layer.Name
 		}
 	}
-	warnings := s.undeclaredProviders()
+	warnings := append(s.undeclaredProviders(), s.overrideWarnings(layers)...)
 	var err error
 	if s.values, err = ResolveProviders(s.values); err != nil {
 		return nil, warnings, err
@@ -67,7 +75,7 @@ func NewStatic(layers ...Layer) (*Static, []Warning, error) {
 		case known(name):
 			inert = append(inert, name)
 		default:
-			warnings = append(warnings, Warning{Key: name, Text: s.unknownText(name)})
+			warnings = append(warnings, Warning{Key: name, Text: s.unknownText(name), Ignored: keyShape.MatchString(name)})
 		}
 	}
 	if len(errs) == 0 {
@@ -88,9 +96,12 @@ func NewStatic(layers ...Layer) (*Static, []Warning, error) {
 	return s, warnings, nil
 }
 
+// keyShape tells a key from a stray line, which may be part of a password.
+var keyShape = regexp.MustCompile(`^[a-z][\w-]*(\.[\w-]+)+$`)
+
 func (s *Static) unknownText(name string) string {
 	text := fmt.Sprintf("%s: unknown key %s", s.origin[name], name)
-	if best := nearest(name); best != "" {
+	if best := cmp.Or(nearestOfListener(name), nearest(name)); best != "" {
 		text += ", did you mean " + best + "?"
 	}
 	if _, ok := TopicKey(name); ok {
@@ -123,6 +134,7 @@ func (s *Static) Lookup(name string) (value, layer string, ok bool) {
 // are not checked.
 func (s *Static) With(layer string, values map[string]string) *Static {
 	next := &Static{values: maps.Collect(maps.All(s.values)), origin: maps.Collect(maps.All(s.origin))} // s may be the zero value.
+	next.chosen = s.chosen
 	for name, value := range values {
 		next.values[name], next.origin[name] = value, layer
 	}

@@ -1,6 +1,49 @@
 package config
 
-import "strings"
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// maxComparedName bounds a name for which a key is suggested.
+const maxComparedName = 200
+
+// NearestBrokerKey returns the broker key that an unknown name most likely stands for, or "".
+func NearestBrokerKey(name string) string {
+	if len(name) > maxComparedName {
+		return ""
+	}
+	if k, ok := TopicKey(name); ok && len(k.Aliases) > 0 {
+		return k.Aliases[0].Name
+	}
+	return cmp.Or(nearestOfListener(name), nearestIn(name, brokerKeys))
+}
+
+// nearestOfListener compares the part of a name after its listener's prefix, and returns the whole corrected name or "".
+func nearestOfListener(name string) string {
+	rest, prefixed := strings.CutPrefix(name, "listener.name.")
+	listener, base, ok := strings.Cut(rest, ".")
+	if !prefixed || !ok {
+		return ""
+	}
+
+	prefix := listenerPrefix(listener)
+	if mechanism, behind, ok := strings.Cut(base, "."); ok && slices.Contains(mechanismPrefixes, mechanism) {
+		prefix += mechanism + "."
+		base = behind
+	}
+
+	for _, family := range []string{"ssl.", "sasl."} { // A listener named SSL makes the key's own first word look like a repetition.
+		if _, known := find(brokerKeys, family+base); known {
+			return prefix + family + base
+		}
+	}
+	if best := nearestIn(base, brokerKeys); best != "" {
+		return prefix + best
+	}
+	return ""
+}
 
 // nearest gives the known broker or topic key that is closest to name in spelling; "" when none is
 // close.

@@ -31,6 +31,21 @@ func (s *Static) tlsInUse() []TLS {
 // UsesTLS reports whether any client, peer or HTTP listener uses TLS.
 func (s *Static) UsesTLS() bool { return len(s.tlsInUse()) > 0 }
 
+// encryptedListeners returns the names of the listeners that accept TLS connections.
+func (s *Static) encryptedListeners() (names []string) {
+	for _, t := range s.tlsInUse() {
+		names = append(names, t.Listener)
+	}
+
+	further, _ := s.FurtherControllerListeners()
+	for _, l := range further {
+		if l.UsesTLS() {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
 // listenerWarnings reports listener and TLS settings that are not enforced.
 func (s *Static) listenerWarnings() []Warning {
 	var warnings []Warning
@@ -47,12 +62,7 @@ func (s *Static) listenerWarnings() []Warning {
 				"as in Kafka; to ask for client certificates there, set %s", clientAuth, t.Listener, listenerPrefix(t.Listener)+clientAuth)})
 		}
 	}
-	further, _ := s.FurtherControllerListeners()
-	for _, l := range further {
-		if l.UsesTLS() {
-			encrypted = append(encrypted, l.Name)
-		}
-	}
+	encrypted = s.encryptedListeners()
 	for _, name := range s.Names() {
 		if reason := s.whyUnused(name, encrypted); reason != "" {
 			warnings = append(warnings, Warning{Key: name, Text: fmt.Sprintf("%s: %s has no effect: %s", s.origin[name], name, reason)})

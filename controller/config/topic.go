@@ -90,6 +90,9 @@ type Topic struct {
 	// Transactions is set for the internal topic of the transactions' coordinator. It may be relaxed, since what has
 	// to last in it is synced all the same (txn/coordinator, T8).
 	Transactions bool
+
+	// These name the setting and value behind each limit of retention and of local retention.
+	AgeSetting, BytesSetting, LocalAgeSetting, LocalBytesSetting string
 }
 
 func (l *Layers) topicReader(overrides map[string]string) reader {
@@ -148,7 +151,30 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 	t.setDurability(r)
 	t.setQueue(r, overrides)
 	t.setTiering(r, l.brokerReader())
+	t.setOrigins(l, overrides)
 	return t
+}
+
+// setOrigins names the setting behind each limit, for the log line of a deletion. It runs after the limits are final.
+func (t *Topic) setOrigins(l *Layers, overrides map[string]string) {
+	origin := func(name string, limit int64) string {
+		if limit < 0 {
+			return ""
+		}
+		return l.limitOrigin(name, overrides)
+	}
+	t.AgeSetting = origin("retention.ms", int64(t.RetentionAge))
+	t.BytesSetting = origin("retention.bytes", t.RetentionBytes)
+
+	t.LocalAgeSetting = t.AgeSetting
+	if local := t.Tiering.LocalRetentionAge; local != t.RetentionAge || !t.Delete {
+		t.LocalAgeSetting = origin("local.retention.ms", int64(local))
+	}
+
+	t.LocalBytesSetting = t.BytesSetting
+	if local := t.Tiering.LocalRetentionBytes; local != t.RetentionBytes || !t.Delete {
+		t.LocalBytesSetting = origin("local.retention.bytes", local)
+	}
 }
 
 // setDurability applies ruling 12: flush.messages=1 means strict, other finite flush settings only
@@ -192,6 +218,11 @@ func (t *Topic) StoreConfig(id kafkaproto.PartitionID) store.Config {
 		Internal:          t.Internal,
 		MaxMessageBytes:   max(t.MaxMessageBytes, 1),
 		Tiering:           t.Tiering.storeConfig(),
+
+		AgeSetting:        t.AgeSetting,
+		BytesSetting:      t.BytesSetting,
+		LocalAgeSetting:   t.LocalAgeSetting,
+		LocalBytesSetting: t.LocalBytesSetting,
 	}
 	if t.RetentionBytes == 0 {
 		c.RetentionBytes = 1 // 0 means "no bound" to a log, and "keep nothing" to Kafka

@@ -144,8 +144,8 @@ func auditCreateTopics(r *Request, req *kmsg.CreateTopicsRequest, resp *kmsg.Cre
 	}
 	for _, t := range resp.Topics {
 		r.changed(acl.Topic(t.Topic), t.ErrorCode, "partitions %d, replicas %d", t.NumPartitions, t.ReplicationFactor)
-		for _, c := range settings[t.Topic] {
-			r.changedSetting(describedResource{kmsg.ConfigResourceTypeTopic, t.Topic}, t.ErrorCode, kmsg.IncrementalAlterConfigOpSet, c.Name, c.Value)
+		for i, c := range settings[t.Topic] {
+			r.changedSetting(describedResource{kmsg.ConfigResourceTypeTopic, t.Topic}, t.ErrorCode, i, kmsg.IncrementalAlterConfigOpSet, c.Name, c.Value)
 		}
 		named.audit(t.Topic, func(detail string) { r.changed(acl.Topic(t.Topic), t.ErrorCode, "%s", detail) })
 		delete(settings, t.Topic)
@@ -200,8 +200,8 @@ func auditAlterConfigs(r *Request, req *kmsg.AlterConfigsRequest, resp *kmsg.Alt
 	for _, row := range req.Resources {
 		of := describedResource{row.ResourceType, row.ResourceName}
 		r.changedConfig(of, codes[of], "replace all settings")
-		for _, c := range row.Configs {
-			r.changedSetting(of, codes[of], kmsg.IncrementalAlterConfigOpSet, c.Name, c.Value)
+		for i, c := range row.Configs {
+			r.changedSetting(of, codes[of], i, kmsg.IncrementalAlterConfigOpSet, c.Name, c.Value)
 		}
 	}
 }
@@ -213,8 +213,8 @@ func auditIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsR
 	}
 	for _, row := range req.Resources {
 		of := describedResource{row.ResourceType, row.ResourceName}
-		for _, c := range row.Configs {
-			r.changedSetting(of, codes[of], c.Op, c.Name, c.Value)
+		for i, c := range row.Configs {
+			r.changedSetting(of, codes[of], i, c.Op, c.Name, c.Value)
 		}
 		named.audit(row.ResourceName, func(detail string) { r.changedConfig(of, codes[of], detail) })
 	}

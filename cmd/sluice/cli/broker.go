@@ -33,6 +33,8 @@ type broker struct {
 	log    *slog.Logger
 	// files are the paths of the configuration files.
 	files []string
+	// warnings are those of the configuration.
+	warnings []config.Warning
 	// defaultDir is true if neither a flag nor a setting names the data directory.
 	defaultDir bool
 	// ready is called once clients can connect; nil shows serve's first screen.
@@ -119,7 +121,7 @@ func (e *env) serve(b broker) error {
 	started := time.Now()
 	log, endStatus := e.startStatus(b)
 	n, err := node.Start(e.ctx, node.Options{
-		Static: static, Dir: b.dir, Logger: log, Version: version(), Machine: e.surroundings.Machine,
+		Static: static, Warnings: b.warnings, Dir: b.dir, Logger: log, Version: version(), Machine: e.surroundings.Machine,
 		WrapFS: b.wrapFS(wrapFS), RereadWithDir: b.reread,
 		OnFailed: func(err error) {
 			select {
@@ -172,6 +174,7 @@ func (e *env) settings(b *broker) (*config.Static, error) {
 		return nil, b.configurationError(usagef("invalid configuration: %w", err), loaded.Dir)
 	}
 
+	b.warnings = loaded.Warnings
 	if loaded.KafkaFile != "" {
 		b.log.Info("read the configuration file of a Kafka image", "file", loaded.KafkaFile)
 		b.files = append(slices.Clip(b.files), loaded.KafkaFile)

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -42,7 +44,7 @@ func (e *env) configGetCommand() *cobra.Command {
 				if len(rows) == 0 {
 					e.say("all settings have their default values; use --all to show them")
 				}
-				return show(e, form, e.settingListing(), rows)
+				return e.showWithOverrides(form, rows)
 			})
 		},
 	}
@@ -88,6 +90,38 @@ func (e *env) settingListing() listing[settingRow] {
 			{head: "DEFAULT", cell: func(r settingRow) string { return e.settingText(r.Name, valueText(r.Default, false)) }, wide: true},
 		},
 	}
+}
+
+// showWithOverrides marks the rows that override a value or are overridden. Only a terminal gets a column for that, because
+// scripts read the last one.
+func (e *env) showWithOverrides(form string, rows []settingRow) error {
+	l := e.settingListing()
+	marked := slices.DeleteFunc(slices.Clone(rows), func(r settingRow) bool { return overrideNote(r) == "" })
+	if len(marked) > 0 && isTerminal(e.stdout) {
+		l.columns = append(l.columns, column[settingRow]{head: "NOTE", cell: overrideNote})
+		return show(e, form, l, rows)
+	}
+
+	if err := show(e, form, l, rows); err != nil {
+		return err
+	}
+	for _, r := range marked {
+		e.say("note: %s: %s", r.Name, overrideNote(r))
+	}
+	return nil
+}
+
+func overrideNote(r settingRow) string {
+	var notes []string
+	if len(r.OverriddenOn) > 0 {
+		notes = append(notes, fmt.Sprintf("overridden by %s on brokers %v", r.OverriddenBy, r.OverriddenOn))
+	} else if r.OverriddenBy != "" {
+		notes = append(notes, "overridden by "+r.OverriddenBy)
+	}
+	for _, layer := range r.Hidden() {
+		notes = append(notes, fmt.Sprintf("overrides %s (%s)", valueText(layer.Value, false), settings.SourceName(layer.Source)))
+	}
+	return strings.Join(notes, "; ")
 }
 
 // valueText shows a value in a table, where "" and none must not look alike.

@@ -114,7 +114,7 @@ func (e *env) dev(o devFlags) (err error) {
 
 // layers puts dev's own settings below those given, and --port above the environment's.
 func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
-	dev := config.Layer{Name: "sluice dev", Values: map[string]string{
+	dev := config.Layer{Name: "sluice dev", Defaults: true, Values: map[string]string{
 		"sluice.durability": "relaxed", "group.initial.rebalance.delay.ms": "0",
 	}}
 	maps.Copy(dev.Values, o.registry(given))

@@ -133,6 +133,10 @@ func (l *local) arguments(b *localBroker) []string {
 			overrides = append(overrides, fmt.Sprint(topic, ".num.partitions=", n))
 		}
 	}
+	for _, given := range l.state.Overrides { // The broker would warn of a default that stays beside the user's value.
+		key, _, _ := strings.Cut(given, "=")
+		overrides = slices.DeleteFunc(overrides, func(o string) bool { return strings.HasPrefix(o, key+"=") })
+	}
 	overrides = append(overrides, l.state.Overrides...)
 	overrides = append(overrides, fmt.Sprint("node.id=", b.Broker), "listeners=PLAINTEXT://"+b.address(),
 		"sluice.peer.listener="+b.peer(), "sluice.http.listeners="+b.http())

@@ -88,11 +88,11 @@ func (e *env) layers(files, overrides []string) ([]config.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	values := make(map[string]string)
+	given := config.Layer{Name: startup.Overrides, Values: make(map[string]string)}
 	for _, p := range pairs {
-		values[p[0]] = p[1]
+		given.Set(p[0], p[1])
 	}
-	return append(layers, config.Layer{Name: startup.Overrides, Values: values}), nil
+	return append(layers, given), nil
 }
 
 // brokerConfig translates and checks the layers. dir is the value of --data.

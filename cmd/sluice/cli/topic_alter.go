@@ -177,5 +177,8 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 			e.warnOfNoEffect(r, change.Name, *change.Value)
 		}
 	}
+	for _, warning := range settings.Outranked(e.ctx, c.service(), r, changes) {
+		e.warn("%s", warning)
+	}
 	return nil
 }

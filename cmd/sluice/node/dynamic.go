@@ -29,6 +29,7 @@ var listenerName = regexp.MustCompile(`^[A-Z0-9_-]{1,64}$`)
 func (n *Node) applySettings() {
 	n.applyConnLimits()
 	n.listeners.apply()
+	n.ignored.changed()
 }
 
 // StartSettings returns the static settings, overridden by the dynamic ones with which the listeners were opened.

@@ -75,6 +75,7 @@ func (n *Node) running() {
 	if n.cluster != nil {
 		src.Peers = n.cluster.tcp.Stats
 	}
+	n.ignored.start(n.broker, n.o.Warnings)
 	n.served = clock.System.Now()
 	n.admin.Serve(src)
 	n.phase.Store(nil)

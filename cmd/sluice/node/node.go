@@ -33,6 +33,8 @@ import (
 type Options struct {
 	// Static holds the broker's settings, from config.NewStatic. If it is nil, the defaults apply.
 	Static *config.Static
+	// Warnings are those of config.NewStatic, which the caller logs. The broker lists the ignored settings among them.
+	Warnings []config.Warning
 	// Dir is the data directory; it is made when missing.
 	Dir string
 	// Logger receives the broker's log. If it is nil, slog.Default is used.
@@ -66,6 +68,8 @@ type Node struct {
 	logins loginProviders
 	bucket objectStore
 	dirs   *directories
+
+	ignored ignoredSettings
 
 	// Shortcuts into parts.
 	store      *store.Store

@@ -711,6 +711,8 @@ components:
         source: {type: string}
         default: {type: string, nullable: true}
         sensitive: {type: boolean}
+        overridden_by: {type: string, description: The broker key whose value applies instead.}
+        overridden_on: {type: array, items: {type: integer}, description: 'The brokers on which it does, unless that is all.'}
     Group:
       type: object
       description: lag is null if it is unknown.

@@ -145,7 +145,17 @@ func (c *call) alterConfigs(e entity, added map[string]string, deleted []string)
 	for _, key := range deleted {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
 	}
-	if err := c.admin(func(ctx context.Context, cl *service.Client) error { return settings.Alter(ctx, cl, r, changes, false) }); err != nil {
+	err = c.admin(func(ctx context.Context, cl *service.Client) error {
+		if err := settings.Alter(ctx, cl, r, changes, false); err != nil {
+			return err
+		}
+
+		for _, warning := range settings.Outranked(ctx, cl, r, changes) {
+			c.Sayf("warning: %s", warning)
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 

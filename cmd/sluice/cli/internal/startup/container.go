@@ -56,6 +56,7 @@ func translateInPlace(in Input) (Result, error) {
 		return Result{}, err
 	}
 	defaults.Name = "image"
+	defaults.Defaults = true
 	in.image = image{present: true, development: exists(in.Root+"/", developmentFile), defaults: defaults}
 	file, fileErr := in.kafkaFile()
 
@@ -79,6 +80,7 @@ func translateInPlace(in Input) (Result, error) {
 	}
 	result, err := translateStandIn(in)
 	result.KafkaFile = file.Name
+	result.Warnings = append(result.Warnings, in.unreadFiles()...)
 
 	if file.Name != "" && result.Dir != "" && !hasData(result.Dir) && hasData(earlier.Dir) {
 		return Result{}, fmt.Errorf("%s names the data directory %q, but %q holds this broker's data: set KAFKA_LOG_DIRS to the one to use",
@@ -115,7 +117,6 @@ func translateStandIn(in Input) (Result, error) {
 
 // kafkaFile returns the first of kafkaFiles that has settings, under its path. It returns none if the broker's own file has any.
 func (in Input) kafkaFile() (config.Layer, error) {
-	isOwnFile := func(l config.Layer) bool { return l.Name != Environment && l.Name != Overrides && len(l.Values) > 0 }
 	if slices.ContainsFunc(in.Layers, isOwnFile) {
 		return config.Layer{}, nil
 	}
@@ -127,6 +128,10 @@ func (in Input) kafkaFile() (config.Layer, error) {
 		}
 	}
 	return config.Layer{}, nil
+}
+
+func isOwnFile(l config.Layer) bool {
+	return l.Name != Environment && l.Name != Overrides && len(l.Values) > 0
 }
 
 func readLayer(name string) (config.Layer, error) {

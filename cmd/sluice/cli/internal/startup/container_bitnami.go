@@ -187,6 +187,9 @@ func (r *reading) bitnamiVariable(name string) (string, error) {
 	if value == "" {
 		return "", fmt.Errorf("%s_FILE: %s is empty", name, file)
 	}
+	if plain := r.in.Getenv(name); plain != "" && plain != value {
+		r.overridden("", name, name+"_FILE")
+	}
 	return value, nil
 }
 

@@ -60,7 +60,7 @@ func (r *reading) translateBitnami(env config.Layer) {
 	for _, name := range slices.Sorted(maps.Keys(env.Values)) {
 		if key, ok := strings.CutPrefix(name, "cfg."); ok {
 			if plain, ok := env.Values[key]; ok && plain != env.Values[name] {
-				r.warnf(key, "%s is set with both KAFKA_CFG_ and KAFKA_; the KAFKA_CFG_ value applies", key)
+				r.overridden(key, variable(key), variable(name))
 			}
 			r.bitnami = true
 			r.set(env, key, env.Values[name])
@@ -76,6 +76,9 @@ func (r *reading) translateBitnami(env config.Layer) {
 			if r.bitnami && env.Values[key] == "" {
 				r.set(env, key, value)
 				delete(env.Values, name)
+			} else if r.bitnami && len(keys) == 1 && value != "" && env.Values[key] != value {
+				r.explain(name)
+				r.overridden(key, variable(name), r.asVariable(key))
 			}
 		}
 	}
@@ -98,6 +101,12 @@ func (r *reading) translateSecrets(env config.Layer) {
 				r.rejectf("%s: %w; mount the file, or set %s", variable(name), err, variable(password))
 			}
 			r.set(env, password, strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff")))
+		case m[2] == "filename" && filepath.Clean(env.Values[location]) != file:
+			r.overridden(location, variable(name), r.asVariable(location))
+		case m[2] == "credentials":
+			if content, err := os.ReadFile(file); err != nil || strings.TrimSpace(string(content)) != env.Values[password] {
+				r.overridden(password, variable(name), r.asVariable(password))
+			}
 		}
 	}
 }

@@ -62,7 +62,7 @@ type Result struct {
 // Load reads the configuration. It writes no file.
 func Load(in Input) (Result, error) {
 	result, err := translateInPlace(in)
-	result.Warnings = append(result.Warnings, javaWarnings(in.Getenv)...)
+	result.Warnings = slices.Concat(result.Warnings, javaWarnings(in.Getenv), in.synonymWarnings())
 	for _, layer := range in.Layers {
 		result.Warnings = slices.Concat(result.Warnings, encodingWarnings(layer), decorationWarnings(layer))
 	}
@@ -70,6 +70,7 @@ func Load(in Input) (Result, error) {
 		return result, err
 	}
 	result.Warnings = append(result.Warnings, result.Static.ReplicationWarnings(recordedLevel(result.Dir))...)
+	result.Warnings = append(result.Warnings, in.directoryWarnings(result.Static)...)
 	var errs []error
 	if in.Lint {
 		result.Warnings = slices.Concat(result.Warnings, in.storageWarnings(result), in.serviceWarnings(result.Static))

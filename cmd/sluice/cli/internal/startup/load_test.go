@@ -54,7 +54,7 @@ func TestAccepted(t *testing.T) {
 		{file: "default.replication.factor=3", warning: "ONE REPLICA"},
 		{file: "listeners=PLAINTEXT://:1,C://:2\ncontroller.listener.names=C\ncontroller.quorum.bootstrap.servers=localhost:2"},
 		{file: "log.dirs=a", env: "KAFKA_CFG_LOG_DIRS=b KAFKA_CFG_NODE_ID=0 KAFKA_KRAFT_CLUSTER_ID=clusterclusterclusterA",
-			settings: "log.dirs=b node.id=0 sluice.cluster.id=clusterclusterclusterA"},
+			settings: "log.dirs=b node.id=0 sluice.cluster.id=clusterclusterclusterA", warning: "log.dirs is overridden by KAFKA_CFG_LOG_DIRS"},
 		{env: "KAFKA_ADVERTISED_HOST_NAME=a KAFKA_ZOOKEEPER_CONNECT=z:2181", settings: "advertised.listeners=PLAINTEXT://a:9092",
 			warning: "runs as a single node"},
 		{env: "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1", settings: "listeners=PLAINTEXT://:9092", warning: "advertises port 1"},

@@ -36,6 +36,8 @@ func (r *reading) refine(warnings []config.Warning) []config.Warning {
 				continue
 			}
 			w.Text = layer + ": unknown key " + r.asWritten(w.Key) + rest
+		} else if strings.Contains(w.Text, " is overridden by ") {
+			w.Text = r.nameVariables(w)
 		} else if rest, ok := strings.CutPrefix(w.Text, layer+": "+w.Key+" "); ok {
 			w.Text = layer + ": " + r.asWritten(w.Key) + " " + rest
 		}
@@ -49,9 +51,13 @@ func (r *reading) asWritten(key string) string {
 	if r.source(key).Name != Environment {
 		return key
 	}
-	original := reading{layers: r.in.Layers}
+	return r.asVariable(key)
+}
+
+// asVariable returns the environment variable that has a key's name, if it is set, or else the key.
+func (r *reading) asVariable(key string) string {
 	for _, name := range []string{"cfg." + key, key} {
-		if original.source(name).Name == Environment {
+		if _, set := r.in.environment()[name]; set {
 			return variable(name)
 		}
 	}

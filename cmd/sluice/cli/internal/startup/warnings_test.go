@@ -36,3 +36,37 @@ func TestWarningsNameEachKeyOnceAsWritten(t *testing.T) {
 		}
 	}
 }
+
+func TestOverriddenInputsAreNamed(t *testing.T) {
+	const mounted = "/mnt/shared/config/server.properties=log.retention.hours=8760 "
+	for _, c := range []struct {
+		container
+		own  map[string]string
+		want string
+	}{
+		{container: container{files: mounted, env: "KAFKA_LOG_RETENTION_MS=5"}, want: "hours=8760 is overridden by KAFKA_LOG_RETENTION_MS=5 from"},
+		{
+			container: container{env: "KAFKA_LOG_ROLL_HOURS=1"}, own: map[string]string{"log.roll.ms": "5"},
+			want: "KAFKA_LOG_ROLL_HOURS=1 is overridden by log.roll.ms=5 from server.properties",
+		},
+		{container: container{files: mounted}, own: map[string]string{"node.id": "1"}, want: "config/server.properties is not read, because"},
+		{container: container{files: mounted + "/etc/kafka/kafka.properties=node.id=1"}, want: "kafka.properties is not read, because"},
+		{container: container{env: "KAFKA_NODE_ID=1 KAFKA_CFG_NODE_ID=2"}, want: "KAFKA_NODE_ID is overridden by KAFKA_CFG_NODE_ID"},
+		{
+			container: container{env: "CLUSTER_ID=clusterclusterclusterQ KAFKA_SLUICE_CLUSTER_ID=clusterclusterclusterA"},
+			want:      "of CLUSTER_ID is overridden by KAFKA_SLUICE_CLUSTER_ID",
+		},
+		{
+			container: container{env: "KAFKA_SSL_KEYSTORE_FILENAME=a KAFKA_SSL_KEYSTORE_LOCATION=/b"},
+			want:      "KAFKA_SSL_KEYSTORE_FILENAME is overridden by KAFKA_SSL_KEYSTORE_LOCATION",
+		},
+		{container: container{env: "KAFKA_SLUICE_HTTP_LISTENERS=127.0.0.1:1"}},
+	} {
+		c.create(t)
+		got, err := c.load(c.own)
+		ignored := slices.DeleteFunc(got.Warnings, func(w config.Warning) bool { return !w.Ignored })
+		if err != nil || len(ignored) != min(len(c.want), 1) || (c.want != "" && !strings.Contains(ignored[0].Text, c.want)) {
+			t.Errorf("%+v: got %v, %v", c, ignored, err)
+		}
+	}
+}

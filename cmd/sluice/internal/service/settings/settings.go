@@ -52,7 +52,16 @@ func (r Resource) key(name string) (*config.Key, bool) {
 
 // NoEffect returns the warning for a setting that Sluice accepts and ignores, or "".
 func (r Resource) NoEffect(name, value string) string {
-	if key, known := r.key(name); !known || !key.Inert || value == key.Default {
+	key, known := r.key(name)
+	if !known && r.kind == kmsg.ConfigResourceTypeBroker { // The broker rejects the unknown keys of other resources.
+		warning := name + " is unknown to Sluice, and has no effect"
+		if best := config.NearestBrokerKey(name); best != "" {
+			warning += "; did you mean " + best + "?"
+		}
+		return warning
+	}
+
+	if !known || !key.Inert || value == key.Default {
 		return ""
 	}
 	return fmt.Sprintf("%s has no effect in Sluice; see: sluice config explain %[1]s", name)
@@ -78,20 +87,29 @@ type Setting struct {
 	Source    string  `json:"source"`
 	Default   *string `json:"default"`
 	Sensitive bool    `json:"sensitive"`
+	// OverriddenBy is the key of a broker whose value applies instead. OverriddenOn lists the brokers if it is not all.
+	OverriddenBy string  `json:"overridden_by,omitempty"`
+	OverriddenOn []int32 `json:"overridden_on,omitempty"`
 	// Synonyms has the value of each layer, strongest first.
 	Synonyms []kadm.ConfigSynonym `json:"-"`
 }
 
 // Describe returns all settings of a resource, sorted by name.
 func Describe(ctx context.Context, c *service.Client, r Resource) ([]Setting, error) {
-	describe := r.describeBroker
+	var describe func(context.Context, *service.Client) ([]kadm.Config, error)
 	switch r.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		describe = r.describeTopic
 	case kmsg.ConfigResourceTypeGroupConfig:
 		describe = r.describeGroup
+	default:
+		return service.Get(ctx, c, func(c *service.Client) ([]Setting, error) { return r.describeBroker(ctx, c) })
 	}
 	found, err := service.Get(ctx, c, func(c *service.Client) ([]kadm.Config, error) { return describe(ctx, c) })
+	return r.settings(found), err
+}
+
+func (r Resource) settings(found []kadm.Config) []Setting {
 	all := []Setting{}
 	for _, entry := range found {
 		s := Setting{Name: entry.Key, Value: entry.Value, Source: SourceName(entry.Source), Sensitive: entry.Sensitive, Synonyms: entry.Synonyms}
@@ -106,7 +124,7 @@ func Describe(ctx context.Context, c *service.Client, r Resource) ([]Setting, er
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
-	return all, err
+	return all
 }
 
 func (r Resource) describeTopic(ctx context.Context, c *service.Client) ([]kadm.Config, error) {
@@ -121,25 +139,22 @@ func (r Resource) describeGroup(ctx context.Context, c *service.Client) ([]kadm.
 	return found.Configs, err
 }
 
-func (r Resource) describeBroker(ctx context.Context, c *service.Client) ([]kadm.Config, error) {
+func (r Resource) describeBroker(ctx context.Context, c *service.Client) ([]Setting, error) {
 	ids, err := findBrokers(ctx, c, r.broker)
 	if err != nil {
 		return nil, err
 	}
-	all, err := roundtrip.Map(ctx, ids, func(ctx context.Context, id int32) ([]kadm.Config, error) {
-		return Broker(id).only(c.Admin.DescribeBrokerConfigs(ctx, id))
+	all, err := roundtrip.Map(ctx, ids, func(ctx context.Context, id int32) ([]Setting, error) {
+		found, err := Broker(id).only(c.Admin.DescribeBrokerConfigs(ctx, id))
+		own := r.settings(found)
+		markOverridden(own)
+		return own, err
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	var common []kadm.Config
-	for i, own := range all {
-		common = slices.DeleteFunc(own, func(a kadm.Config) bool {
-			return i > 0 && !slices.ContainsFunc(common, func(b kadm.Config) bool { return a.Key == b.Key && a.MaybeValue() == b.MaybeValue() })
-		})
-	}
-	return common, nil
+	return commonSettings(ids, all), nil
 }
 
 // findBrokers returns the id if that broker exists, and all ids for -1.
