@@ -27,7 +27,7 @@ FROM scratch AS dev
 COPY --from=build-dev /out-dev/rootfs/ /
 LABEL org.opencontainers.image.title="Sluice for development"
 USER 65532:65532
-ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin:/opt/bitnami/kafka/bin XDG_DATA_HOME=/var/lib SLUICE_DEV_HOST=0.0.0.0 KAFKA_HOME=/opt/kafka
+ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin:/opt/bitnami/kafka/bin XDG_DATA_HOME=/var/lib SLUICE_DEV_HOST=0.0.0.0 KAFKA_HOME=/opt/kafka BASH_ENV=/usr/share/sluice/signals
 EXPOSE 8080/tcp 9092/tcp
 VOLUME /var/lib/sluice
 STOPSIGNAL SIGTERM

@@ -59,7 +59,8 @@ func developmentImage(s source, b build) (image, error) {
 		{name: "usr/local/bin", dir: true, mode: 0o755},
 		{name: "usr/sbin", dir: true, mode: 0o755},
 		symlink("sbin", "usr/sbin"),
-		symlink("usr/bin/sh", "usr/bin/bash"), // As in Confluent's image, whose users write bash after sh -c.
+		symlink("usr/bin/pgrep", "usr/share/sluice/pgrep"),
+		symlink("usr/bin/sh", "usr/share/sluice/sh"), // It runs bash, as in Confluent's image, whose users write bash after sh -c.
 		symlink("usr/bin/nc", "usr/bin/nc.openbsd"),
 		symlink("usr/bin/netcat", "usr/bin/nc.openbsd"),
 	})
@@ -72,7 +73,7 @@ func developmentImage(s source, b build) (image, error) {
 	img.config.Healthcheck = nil
 	img.config.Entrypoint = []string{"/usr/share/sluice/main"}
 	img.config.Env[0] = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin:/opt/bitnami/kafka/bin"
-	img.config.Env = append(img.config.Env, "KAFKA_HOME=/opt/kafka")
+	img.config.Env = append(img.config.Env, "KAFKA_HOME=/opt/kafka", "BASH_ENV=/usr/share/sluice/signals")
 	img.config.Labels["org.opencontainers.image.title"] = "Sluice for development"
 	delete(img.config.Labels, "org.opencontainers.image.licenses") // The tools have their own.
 	return img, nil
@@ -100,14 +101,14 @@ func startScripts(s source) (tree, error) {
 		}
 	}
 
-	for _, name := range []string{"main", "kafka-server-start", "kafka-server-stop", "zookeeper-server-start"} {
+	for _, name := range []string{"main", "pgrep", "sh", "signals", "kafka-server-start", "kafka-server-stop", "zookeeper-server-start"} {
 		text, err := os.ReadFile(s.asset("development/" + name))
 		if err != nil {
 			return nil, err
 		}
 		script := file{name: "usr/share/sluice/" + name, data: text, mode: 0o755}
 		files = append(files, script)
-		if name != "main" {
+		if strings.Contains(name, "-server-") {
 			files = append(files, commandLinks(name, script.name)...)
 		}
 	}

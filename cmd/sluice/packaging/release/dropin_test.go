@@ -100,7 +100,15 @@ func (f form) test(t *testing.T) {
 		c = f.start(e)
 	}
 	c.consume(client)
+
+	check(t, c.process.Signal(syscall.SIGTERM)) // In most forms, the main process is a shell.
+	c.wait()
+	if !cleanStop.MatchString(c.log.String()) {
+		t.Error("the broker did not stop cleanly")
+	}
 }
+
+var cleanStop = regexp.MustCompile(`"msg":"stopped".*"clean":true`)
 
 // start returns when the form's caller would take the broker for ready. The first of the ports must be open by then.
 func (f form) start(e *engine) *container {
@@ -199,6 +207,9 @@ func TestProgramsOfTheImages(t *testing.T) {
 		{"sluice-dev", "false", "", 1},
 		{"sluice-dev", "id appuser", "gid=0(root) groups=0(root),1000(appuser)", 0},
 		{"sluice-dev", "sh -c sluice${IFS}ls", `unknown command "ls"`, 2},
+		{"sluice-dev", "sh -c exit${IFS}3", "", 3},
+		{"sluice-dev", "pgrep -x sluice", "", 1},
+		{"sluice-dev", "cub zk-ready zookeeper:2181 30", "needs no ZooKeeper", 0},
 		{"sluice-dev", "/etc/passwd", "make it executable", 126},
 		{"sluice-dev", "/missing", "lists the programs", 127},
 		{"sluice-dev", "kafka-server-stop.sh", "No broker is running", 1},
@@ -212,6 +223,10 @@ func TestProgramsOfTheImages(t *testing.T) {
 	}
 
 	run := newEngine(t).run(service{Command: []string{"sleep", "infinity"}})
+	if got := succeed(t, run.exec("pgrep", "-f", "sleep inf")); got != "1" {
+		t.Errorf("pgrep found %q", got)
+	}
+
 	known := "\n" + succeed(t, run.exec("busybox", "--list")) + "\n"
 	for name := range strings.FieldsSeq(applets) {
 		contains(t, known, "\n"+name+"\n")

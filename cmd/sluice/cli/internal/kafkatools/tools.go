@@ -114,6 +114,10 @@ func Run(ctx context.Context, host Host, name string, args []string) error {
 	if t.run == nil {
 		return fmt.Errorf(`%s is not supported: use "sluice %s", or run Kafka's tool from another container`, name, t.instead)
 	}
+	if name == "cub" && len(args) > 0 && args[0] == "zk-ready" {
+		host.Sayf("Sluice needs no ZooKeeper, so cub zk-ready does not wait for it.")
+		return nil
+	}
 
 	c := &call{Host: host, flags: newFlags(t.flags + " help h>help version"), ctx: ctx, tool: t}
 	err := c.parse(args, t.verb)
