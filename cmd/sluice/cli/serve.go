@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -74,6 +75,9 @@ func (e *env) layers(files, overrides []string) ([]config.Layer, error) {
 	var layers []config.Layer
 	for _, name := range files {
 		f, err := os.Open(name)
+		if err != nil && startup.InImage() {
+			err = datadir.ExplainOwner(err)
+		}
 		if err != nil {
 			return nil, failf(exitNotFound, "read the configuration: %w", err)
 		}

@@ -35,6 +35,8 @@ func explainOwner(err error, self uint32, table mounts.Table, dirs []string) err
 	})
 	point := table.Holding(name).Mountpoint
 	switch {
+	case written < 0 && owner != self && info.Mode()&0o400 != 0:
+		return fmt.Errorf(`%w; %s: let user %d read it, or run the container as its owner (user: "%d")`, err, facts, self, owner)
 	case written < 0:
 		return fmt.Errorf("%w; %s: let user %d read it", err, facts, self)
 	case point == "/":

@@ -27,7 +27,7 @@ func TestExplainOwner(t *testing.T) {
 			owner+1, volume, owner)},
 		{owner, mounted, volume + "/data", "chmod -R u+rwX"},
 		{owner + 1, root, volume + "/data", "use a directory below /var/lib/sluice"},
-		{owner + 1, mounted, "/var/lib/sluice", fmt.Sprintf("let user %d read it", owner+1)},
+		{owner + 1, mounted, "/var/lib/sluice", fmt.Sprintf(`let user %d read it, or run the container as its owner (user: "%d")`, owner+1, owner)},
 	} {
 		got := explainOwner(denied, c.self, c.table, []string{"", c.dir}).Error()
 		ids := fmt.Sprintf("runs as user %d, and %s is owned by user %d", c.self, volume, owner)

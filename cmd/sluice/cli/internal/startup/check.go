@@ -1,7 +1,10 @@
 package startup
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -107,7 +110,7 @@ func (r *reading) checkReplication(s *config.Static) {
 	if sole, _ := s.SoleSeed(); sole != "" && !strings.HasPrefix(sole, r.in.Hostname+":") { // The start decides.
 		return
 	}
-	const fix = "to form a cluster, set sluice.seeds (--seeds) to the peer listeners of its brokers"
+	fix := "to form a cluster, set sluice.seeds (--seeds) to the peer listeners of its brokers"
 	var wanted []string
 	for _, key := range []string{
 		"default.replication.factor", "min.insync.replicas", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
@@ -119,6 +122,9 @@ func (r *reading) checkReplication(s *config.Static) {
 	}
 	key, reason := r.unusedClusterSetting(s)
 	r.explain(key)
+	if key == "zookeeper.connect" {
+		fix = r.clusterSettings()
+	}
 	switch {
 	case key != "" && len(wanted) > 0:
 		r.rejectf("%s %s, so this broker would run as a single node with one replica despite %s: %s; for a single node, remove %[1]s",
@@ -128,6 +134,31 @@ func (r *reading) checkReplication(s *config.Static) {
 	case len(wanted) > 0:
 		r.warnf("", "no seeds are set, and a single node keeps ONE REPLICA despite %s: %s", strings.Join(wanted, ", "), fix)
 	}
+}
+
+// clusterSettings returns all that a broker from a ZooKeeper cluster lacks, in the form in which zookeeper.connect is set.
+func (r *reading) clusterSettings() string {
+	name := strings.ToUpper(cmp.Or(r.get("inter.broker.listener.name"), r.get("security.inter.broker.protocol"), "PLAINTEXT"))
+	host := r.in.Hostname
+	for _, e := range endpoints(r.get("advertised.listeners")) {
+		if e.name == name && e.host != "" {
+			host = e.host
+		}
+	}
+
+	port := 9393 // unusual, so that the other brokers have it free too
+	for slices.ContainsFunc(endpoints(r.get("listeners")), func(e endpoint) bool { return e.port == strconv.Itoa(port) }) {
+		port++
+	}
+	own := net.JoinHostPort(host, strconv.Itoa(port))
+
+	spell := func(key string) string { return key }
+	if r.source("zookeeper.connect").Name == Environment {
+		spell = variable
+	}
+	return fmt.Sprintf("to form a cluster, set %s=%s,HOST2:%d,HOST3:%[3]d (all brokers), %[4]s=%[5]s://:%[3]d, "+
+		"%[6]s=%[2]s (its own entry), and %[7]s=FILE (one secret for all, from openssl rand -base64 32) on each broker",
+		spell("sluice.seeds"), own, port, spell("sluice.peer.listener"), name, spell("sluice.peer.advertised"), spell("sluice.peer.secret.file"))
 }
 
 // unusedClusterSetting returns a key that would have connected a Kafka broker to others, and why it does not here.

@@ -27,7 +27,7 @@ const (
 // kafkaFiles are the configuration files that Kafka's images read, in order of precedence.
 var kafkaFiles = []string{
 	"/mnt/shared/config/server.properties",
-	"/bitnami/kafka/config/server.properties",
+	bitnamiMountedFile,
 	"/opt/bitnami/kafka/config/server.properties",
 	"/etc/kafka/kafka.properties",
 	"/etc/kafka/docker/server.properties",
@@ -71,7 +71,7 @@ func translateInPlace(in Input) (Result, error) {
 		return earlier, err
 	}
 	if fileErr != nil {
-		return Result{}, fileErr
+		return Result{}, in.explainOwner(fileErr)
 	}
 
 	in.image.standsIn = true
@@ -113,6 +113,14 @@ func translateStandIn(in Input) (Result, error) {
 		result, err = translate(in)
 	}
 	return result, errors.Join(err, formatErr)
+}
+
+// explainOwner adds both users and the remedy to a denial in an image.
+func (in Input) explainOwner(err error) error {
+	if !in.image.present {
+		return err
+	}
+	return datadir.ExplainOwner(err)
 }
 
 // kafkaFile returns the first of kafkaFiles that has settings, under its path. It returns none if the broker's own file has any.

@@ -2,8 +2,11 @@ package startup
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,9 +18,13 @@ const (
 	bitnamiUser       = "user"
 	bitnamiPassword   = "bitnami"
 	bitnamiHooks      = "/docker-entrypoint-initdb.d"
+	// bitnamiMountedFile makes Bitnami's image ignore all KAFKA_CFG_ variables.
+	bitnamiMountedFile = "/bitnami/kafka/config/server.properties"
 
 	jaasFileKey = "sluice.sasl.jaas.file"
 )
+
+var jaasName = regexp.MustCompile(`^[\w-]+$`)
 
 // bitnamiDirs are where Bitnami's image looks for mounted files.
 var bitnamiDirs = []string{"/bitnami/kafka/config", "/opt/bitnami/kafka/config", "/bitnami/kafka/conf", "/opt/bitnami/kafka/conf"}
@@ -41,6 +48,7 @@ func (r *reading) applyBitnamiDefaults() {
 
 	if slices.ContainsFunc(all, func(e endpoint) bool { return strings.HasSuffix(r.protocol(e), "SSL") }) {
 		r.findBitnamiStores()
+		r.applyTruststoreVariable()
 	}
 	withSASL := slices.DeleteFunc(all, func(e endpoint) bool { return r.isController(e) || !strings.HasPrefix(r.protocol(e), "SASL") })
 	if len(withSASL) > 0 {
@@ -98,6 +106,63 @@ func (r *reading) findBitnamiStores() {
 	r.setDefault("ssl.client.auth", "required")
 }
 
+// applyTruststoreVariable yields to a truststore that is mounted or set, because clients may depend on that one.
+func (r *reading) applyTruststoreVariable() {
+	const name, key = "KAFKA_TLS_TRUSTSTORE_FILE", "ssl.truststore.location"
+	file := r.in.Getenv(name)
+	if file == "" {
+		return
+	}
+
+	r.explain("tls.truststore.file")
+	switch current := r.get(key); {
+	case r.get("ssl.truststore.certificates") != "":
+		r.overridden(key, name, "ssl.truststore.certificates")
+	case current != "" && path.Clean(current) != path.Clean(r.in.Root+file):
+		r.overridden(key, name, "the truststore "+current)
+	case current == "" && !exists(r.in.Root+"/", file):
+		r.warnf(key, "ignoring %s, because %s does not exist", name, file)
+	default:
+		r.setDefault(key, r.in.Root+file)
+	}
+}
+
+// readCertificatePassword fills KAFKA_CERTIFICATE_PASSWORD from its file. It yields to a password that is set, which works.
+func (r *reading) readCertificatePassword(env config.Layer) {
+	const key, fileKey = "certificate.password", "certificate.password.file"
+	file := env.Values[fileKey]
+	if !r.bitnami || file == "" {
+		return
+	}
+	delete(env.Values, fileKey)
+
+	content, err := os.ReadFile(r.in.Root + file)
+	password := strings.TrimSpace(string(content))
+	switch set := cmp.Or(env.Values[key], r.get("ssl.keystore.password")); {
+	case err != nil:
+		r.warnf(key, "ignoring %s: %v", variable(fileKey), r.in.explainOwner(err))
+	case set == "":
+		env.Values[key] = password
+	case set != password:
+		r.overridden("ssl.keystore.password", variable(fileKey), "the password in the settings")
+	}
+}
+
+// bitnamiKey restores the underscore of the listeners SASL_SSL and SASL_PLAINTEXT, as Bitnami does. It leaves alone the keys
+// of a listener named SASL, and a key that another variable spells with two underscores.
+func bitnamiKey(key string, env config.Layer) string {
+	for _, listener := range []string{"sasl_ssl", "sasl_plaintext"} {
+		rest, ok := strings.CutPrefix(key, "listener.name."+strings.ReplaceAll(listener, "_", ".")+".")
+		joined := "listener.name." + listener + "." + rest
+		_, spelt := env.Values["cfg."+joined]
+		_, set := env.Values[joined]
+		if _, known := config.BrokerKey(joined); ok && known && !spelt && !set {
+			return joined
+		}
+	}
+	return key
+}
+
 func (r *reading) setFromFile(key, file string) {
 	if file == "" {
 		return
@@ -105,40 +170,83 @@ func (r *reading) setFromFile(key, file string) {
 
 	text, err := os.ReadFile(file)
 	if err != nil {
-		r.rejectf("%s: %w", key, err)
+		r.rejectf("%s: %w", key, r.in.explainOwner(err))
 	}
 	r.setDefault(key, string(text))
 }
 
-// addBitnamiUsers creates the users of KAFKA_CLIENT_USERS for each enabled mechanism.
+// addBitnamiUsers creates the users of KAFKA_CLIENT_USERS for each enabled mechanism on every listener, and the
+// inter-broker user for its own.
 func (r *reading) addBitnamiUsers(listeners []endpoint) {
 	users, passwords := r.bitnamiUsers()
-	if len(users) == 0 {
-		return
-	}
-
-	plain := "org.apache.kafka.common.security.plain.PlainLoginModule required"
-	var scram []string
+	brokerUser, brokerPassword := r.interBrokerUser(users)
 	mechanisms := strings.FieldsFunc(r.get("sasl.enabled.mechanisms"), isListSeparator)
+
+	var plain string
+	var scram []string
+	addSCRAM := func(mechanism, user, password string) {
+		if strings.HasPrefix(mechanism, "SCRAM-") && slices.Contains(mechanisms, mechanism) {
+			scram = append(scram, fmt.Sprintf(`%s=[name="%s",password="%s"]`, mechanism, user, password))
+		}
+	}
 	for i, user := range users {
 		plain += fmt.Sprintf(` user_%s="%s"`, user, passwords[i])
 		for _, mechanism := range mechanisms {
-			if strings.HasPrefix(mechanism, "SCRAM-") {
-				scram = append(scram, fmt.Sprintf(`%s=[name="%s",password="%s"]`, mechanism, user, passwords[i]))
-			}
+			addSCRAM(mechanism, user, passwords[i])
 		}
+	}
+	if brokerUser != "" {
+		addSCRAM(r.get("sasl.mechanism.inter.broker.protocol"), brokerUser, brokerPassword)
 	}
 	r.setDefault("sluice.bootstrap.scram", strings.Join(scram, ","))
 
-	if !slices.Contains(mechanisms, "PLAIN") || r.get(jaasFileKey) != "" {
+	if !slices.Contains(mechanisms, "PLAIN") {
 		return
 	}
-	only := strings.ToUpper(r.in.Getenv("KAFKA_CLIENT_LISTENER_NAME"))
-	for _, e := range listeners {
-		if only == "" || only == e.name {
-			r.setDefault("listener.name."+strings.ToLower(e.name)+".plain.sasl.jaas.config", plain+";")
-		}
+	if r.in.Getenv("KAFKA_CLIENT_LISTENER_NAME") != "" && len(listeners) > 1 && plain != "" {
+		r.warnf("", "KAFKA_CLIENT_LISTENER_NAME limits nothing: as in Bitnami's image, KAFKA_CLIENT_USERS log in on every SASL listener")
 	}
+	for _, e := range listeners {
+		own := plain
+		if brokerUser != "" && e.name == strings.ToUpper(cmp.Or(r.get("inter.broker.listener.name"), r.get("security.inter.broker.protocol"), "INTERNAL")) {
+			own += fmt.Sprintf(` user_%s="%s"`, brokerUser, brokerPassword)
+		}
+		r.setPlainUsers(e, own)
+	}
+}
+
+// setPlainUsers gives a listener the options of a JAAS entry, unless it has its own users.
+func (r *reading) setPlainUsers(e endpoint, options string) {
+	key := "listener.name." + strings.ToLower(e.name) + ".plain.sasl.jaas.config"
+	switch {
+	case options == "":
+	case r.get(key) != "":
+		r.overridden(key, "KAFKA_CLIENT_USERS, for PLAIN on listener "+e.name+",", key)
+	case r.get(jaasFileKey) != "":
+		r.overridden(key, "KAFKA_CLIENT_USERS, for PLAIN on listener "+e.name+",", "the JAAS file")
+	default:
+		r.setDefault(key, "org.apache.kafka.common.security.plain.PlainLoginModule required"+options+";")
+	}
+}
+
+// interBrokerUser returns no user unless both variables are set, and none that is among the clients' users.
+func (r *reading) interBrokerUser(clients []string) (user, password string) {
+	user, userErr := r.bitnamiVariable("KAFKA_INTER_BROKER_USER")
+	password, passwordErr := r.bitnamiVariable("KAFKA_INTER_BROKER_PASSWORD")
+	err := cmp.Or(userErr, passwordErr)
+	if err == nil && (!jaasName.MatchString(user) || strings.ContainsAny(password, "\"\\\n")) {
+		err = errors.New("its name or its password has a character that JAAS does not allow")
+	}
+
+	switch {
+	case userErr == nil && passwordErr == nil && (user == "" || password == ""):
+	case err != nil:
+		r.warnf("", "the user of KAFKA_INTER_BROKER_USER is not created: %v", err)
+	case !slices.Contains(clients, user):
+		r.explain("inter.broker.user", "inter.broker.user.file", "inter.broker.password", "inter.broker.password.file")
+		return user, password
+	}
+	return "", ""
 }
 
 // bitnamiUsers returns as many passwords as users. Only the development image has Bitnami's default user.
@@ -181,7 +289,7 @@ func (r *reading) bitnamiVariable(name string) (string, error) {
 
 	content, err := os.ReadFile(r.in.Root + file)
 	if err != nil {
-		return "", fmt.Errorf("%s_FILE: %w", name, err)
+		return "", fmt.Errorf("%s_FILE: %w", name, r.in.explainOwner(err))
 	}
 	value := strings.TrimSpace(string(content))
 	if value == "" {

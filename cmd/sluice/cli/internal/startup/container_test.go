@@ -183,7 +183,51 @@ func TestSettingsInAnImage(t *testing.T) {
 		"Bitnami's users": {container: container{env: users}, want: settings{
 			plainB: `user_a="x" user_b="y";`, "sluice.bootstrap.scram": `SCRAM-SHA-512=[name="b",password="y"]`,
 		}},
-		"users of one listener": {container: container{env: users + "KAFKA_CLIENT_LISTENER_NAME=A"}, want: settings{plainA: "user_a", plainB: ""}},
+		"a client listener": {
+			container: container{env: users + "KAFKA_CLIENT_LISTENER_NAME=A"}, want: settings{plainA: "user_a", plainB: "user_a"}, says: "limits nothing",
+		},
+		"the inter-broker user": {
+			container: container{env: users + "KAFKA_CFG_INTER_BROKER_LISTENER_NAME=B KAFKA_INTER_BROKER_USER=i KAFKA_INTER_BROKER_PASSWORD=z"},
+			want:      settings{plainA: `user_b="y";`, plainB: `user_b="y" user_i="z";`},
+		},
+		"a listener with an underscore": {
+			container: container{env: "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:9092 KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=x " +
+				"KAFKA_CFG_LISTENER_NAME_SASL_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG=own"},
+			want: settings{"listener.name.sasl_plaintext.plain.sasl.jaas.config": "own"}, says: "SASL_PLAINTEXT, is overridden",
+		},
+		"a listener named SASL": {
+			container: container{env: "KAFKA_CFG_LISTENER_NAME_SASL_SSL_KEYSTORE_LOCATION=a"}, want: settings{"listener.name.sasl.ssl.keystore.location": "a"},
+		},
+		"Bitnami's file variables": {
+			container: container{
+				env:   "KAFKA_CFG_LISTENERS=SSL://:9092 KAFKA_TLS_TRUSTSTORE_FILE=/trust KAFKA_CERTIFICATE_PASSWORD_FILE=/secret",
+				files: certs + "keystore.jks /trust /secret=z",
+			},
+			want: settings{"ssl.truststore.location": "/trust", "ssl.keystore.password": "z"},
+		},
+		"a mounted truststore": {
+			container: container{env: "KAFKA_CFG_LISTENERS=SSL://:9092 KAFKA_TLS_TRUSTSTORE_FILE=/trust", files: certs + "keystore.jks /trust" + certs + "truststore.jks"},
+			want:      settings{"ssl.truststore.location": "truststore.jks"}, says: "KAFKA_TLS_TRUSTSTORE_FILE is overridden",
+		},
+		"a leftover among other variables": {
+			container: container{env: "KAFKA_NODE_ID=1 KAFKA_NUM_PARTITIONS=2 KAFKA_CFG_LOG_RETENTION_HOURS=1"},
+			want:      settings{"log.retention.hours": "1"}, says: "KAFKA_CFG_LOG_RETENTION_HOURS applies here",
+		},
+		"a leftover beside Bitnami's file": {
+			container: container{env: "KAFKA_CFG_LOG_RETENTION_HOURS=1", files: bitnamiMountedFile + "=node.id=1"},
+			want:      settings{"log.retention.hours": "1"}, says: "Bitnami's image ignores it",
+		},
+		"a variable over Bitnami's file": {
+			container: container{env: "KAFKA_CFG_LOG_RETENTION_HOURS=1", files: bitnamiMountedFile + "=log.retention.hours=8760"},
+			want:      settings{"log.retention.hours": "1"}, says: "hours=8760 is overridden by KAFKA_CFG_LOG_RETENTION_HOURS=1",
+		},
+		"escapes that are kept": {
+			container: container{env: `KAFKA_SSL_KEY_PASSWORD=a\\b`}, want: settings{"ssl.key.password": `a\\b`}, says: "has backslashes",
+		},
+		"brokers of a ZooKeeper cluster": {
+			container: container{env: "KAFKA_ZOOKEEPER_CONNECT=z:1 KAFKA_MIN_INSYNC_REPLICAS=2 KAFKA_LISTENERS=PLAINTEXT://:9393 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://k1:9393"},
+			says:      "KAFKA_SLUICE_SEEDS=k1:9394,HOST2:9394,HOST3:9394 (all brokers), KAFKA_SLUICE_PEER_LISTENER=PLAINTEXT://:9394",
+		},
 		"users of earlier data": {
 			container: container{env: users, files: data("/var/lib/sluice")}, want: settings{plainA: "", "sluice.bootstrap.scram": ""},
 			says: "creates no users",

@@ -1,6 +1,8 @@
 package startup
 
 import (
+	"errors"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -42,6 +44,7 @@ func (r *reading) translateImages() {
 	for _, layer := range r.layers {
 		if layer.Name == Environment {
 			r.translateBitnami(layer)
+			r.translateEscapes(layer)
 			r.translateSecrets(layer)
 		}
 	}
@@ -57,8 +60,10 @@ func (r *reading) translateImages() {
 }
 
 func (r *reading) translateBitnami(env config.Layer) {
+	r.reportLeftovers(env)
 	for _, name := range slices.Sorted(maps.Keys(env.Values)) {
 		if key, ok := strings.CutPrefix(name, "cfg."); ok {
+			key = bitnamiKey(key, env)
 			if plain, ok := env.Values[key]; ok && plain != env.Values[name] {
 				r.overridden(key, variable(key), variable(name))
 			}
@@ -67,6 +72,7 @@ func (r *reading) translateBitnami(env config.Layer) {
 			delete(env.Values, name)
 		}
 	}
+	r.readCertificatePassword(env)
 	for _, name := range slices.Sorted(maps.Keys(env.Values)) {
 		keys, value := bitnamiAliases[name], env.Values[name]
 		if m := clientAuthVariable.FindStringSubmatch(name); m != nil {
@@ -97,7 +103,9 @@ func (r *reading) translateSecrets(env config.Layer) {
 			r.set(env, location, file)
 		case m[2] == "credentials" && env.Values[password] == "":
 			content, err := os.ReadFile(file)
-			if err != nil {
+			if errors.Is(err, fs.ErrPermission) {
+				r.rejectf("%s: %w", variable(name), r.in.explainOwner(err))
+			} else if err != nil {
 				r.rejectf("%s: %w; mount the file, or set %s", variable(name), err, variable(password))
 			}
 			r.set(env, password, strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff")))

@@ -103,3 +103,37 @@ func (in Input) unreadFiles() (warnings []config.Warning) {
 	}
 	return warnings
 }
+
+// reportLeftovers names the KAFKA_CFG_ variables that apply here, although the image for which the configuration seems to be
+// written ignores them. It runs before they are translated. Those that override another value have their own warning.
+func (r *reading) reportLeftovers(env config.Layer) {
+	var prefixed []string
+	plain := 0
+	for _, name := range slices.Sorted(maps.Keys(env.Values)) {
+		key, isPrefixed := strings.CutPrefix(name, "cfg.")
+		switch k, known := config.BrokerKey(key); {
+		case !known || k.Ours || k.Inert:
+		case isPrefixed:
+			prefixed = append(prefixed, key)
+		default:
+			plain++
+		}
+	}
+
+	var ignoredBy string
+	switch {
+	case slices.ContainsFunc(r.layers, func(l config.Layer) bool { return l.Name == r.in.Root+bitnamiMountedFile }):
+		ignoredBy = "Bitnami's image ignores it beside " + bitnamiMountedFile
+	case plain > len(prefixed):
+		ignoredBy = "the apache and Confluent images, whose form most variables have, ignore it"
+	default:
+		return
+	}
+
+	for _, key := range prefixed {
+		if r.source(key).Name == "" {
+			text := fmt.Sprintf("%s: %s applies here, although %s; remove it, or confirm it as %s", Environment, variable("cfg."+key), ignoredBy, variable(key))
+			r.warnings = append(r.warnings, config.Warning{Key: key, Text: text, Ignored: true})
+		}
+	}
+}
