@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/spare"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/hostwatch"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -338,9 +339,8 @@ func (c *client) explain(err error) error {
 	if c.lacksController() { // Such a broker also lists the brokers that are down.
 		return failf(exitUnreachable, "the broker at %s is unreachable (%s); %s", addr, why(cause), noControllerAdvice)
 	}
-	return failf(exitUnreachable, "the broker at %s advertises %s, which is unreachable from this host (%s); "+
-		"set advertised.listeners on the broker to a reachable address",
-		strings.Join(c.dialer.seeds, ","), addr, why(cause))
+	return failf(exitUnreachable, "the broker at %s advertises %s, which is unreachable from this host (%s); %s",
+		strings.Join(c.dialer.seeds, ","), addr, why(cause), cluster.AdvertisedRemedy)
 }
 
 // closedEarly explains a broker that hung up at once.
@@ -361,10 +361,11 @@ func closedEarly(c *client, err error) error {
 }
 
 // notListeningYet is the usual cause on a port that a container publishes: Docker's proxy accepts a connection, and then closes it.
-const notListeningYet = "behind a published port or a proxy, the broker may not be listening yet; "
+const notListeningYet = "behind a published port or a proxy, the broker may not be listening yet, " +
+	"or its listeners may name localhost, which a container's published port does not reach; "
 
 // orProxyHeader is another cause of a connection that a broker closes without a response. A client cannot tell them apart.
-const orProxyHeader = "; or a load balancer may send a PROXY header, which Sluice does not support; the broker's log names the cause"
+const orProxyHeader = "; or a load balancer may send a PROXY header, which Sluice does not support; the broker logs the cause if the connection reached it"
 
 // why is the cause of a connection that failed, in a few words.
 func why(err error) string {

@@ -30,3 +30,27 @@ func (v *View) sharedAddresses() (all []Symptom) {
 	}
 	return all
 }
+
+// AdvertisedRemedy is the advice for a client that reaches its seed, but not the address that the seed advertises.
+const AdvertisedRemedy = "set advertised.listeners on the broker to a reachable address, or run the command where that address works: " +
+	`a tunnel such as "kubectl port-forward" carries only the first connection, so use "kubectl exec" there`
+
+// unreachedAddresses returns symptoms if a seed has responded and knows a controller, but no advertised address has. The
+// view then says nothing about the partitions.
+func (v *View) unreachedAddresses() (all []Symptom) {
+	for _, b := range v.Brokers {
+		switch {
+		case b.State == Missing:
+		case b.Problem == "" || b.isSeed:
+			return nil
+		case b.State == Unreachable:
+			text := fmt.Sprintf("broker %d advertises %s, which is unreachable from this host (%s)", b.ID, b.Address, b.Problem)
+			all = append(all, Symptom{Kind: "broker_unreachable", Text: text, Brokers: []int32{b.ID}, Partitions: []string{}})
+		}
+	}
+
+	if v.Controller < 0 {
+		return nil
+	}
+	return all
+}

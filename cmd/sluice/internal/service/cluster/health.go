@@ -130,6 +130,12 @@ func (v *View) Health() HealthReport {
 		r.Degraded, r.Todo, r.Works = shared, []string{shared[0].Remedy}, []string{"unknown: this listener does not reach each broker"}
 		return r
 	}
+	if unreached := v.unreachedAddresses(); len(unreached) > 0 {
+		r.Degraded = unreached
+		r.Todo = []string{AdvertisedRemedy}
+		r.Works = []string{"unknown: the bootstrap address responds, but no advertised address does"}
+		return r
+	}
 
 	r.claims = claims
 	for i := range v.Brokers {

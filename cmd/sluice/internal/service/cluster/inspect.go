@@ -63,8 +63,10 @@ func inspectFrom(ctx context.Context, c *service.Client, source *kgo.Broker, loa
 }
 
 func (v *View) probeBrokers(ctx context.Context, c *service.Client) {
+	seeds, _ := c.OptValue(kgo.SeedBrokers).([]string)
 	task.Parallel(ctx, len(v.Brokers), func(i int) {
 		b := &v.Brokers[i]
+		b.isSeed = slices.Contains(seeds, b.Address)
 		if b.State == Missing {
 			return
 		}

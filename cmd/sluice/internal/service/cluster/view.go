@@ -61,6 +61,7 @@ type Broker struct {
 	settings      map[string]string
 	throttle      *kafkaThrottle
 	digest        ext.Digest // of its metadata; zero if unknown
+	isSeed        bool       // the client was given its advertised address
 	denied        bool       // the user may not describe its settings
 	free, reserve int64      // bytes of disk space; zero if unknown
 	capacity      int64      // likewise
