@@ -61,7 +61,25 @@ func cpuQuota(root fs.FS) (most activity.CPUQuota) {
 			most = activity.CPUQuota{Cores: float64(quota) / float64(period), Period: time.Duration(period) * time.Microsecond, Throttled: throttled}
 		}
 	}
+
+	if most.Throttled == 0 {
+		return hiddenQuota(root)
+	}
 	return most
+}
+
+// hiddenQuota covers the limit of a group that a container cannot see, such as that of an ECS task. Since Linux 6.6,
+// cpu.stat.local has the time for which any limit has stopped the group, summed over the CPUs. The limit and its period are unknown.
+func hiddenQuota(root fs.FS) activity.CPUQuota {
+	const defaultPeriod = 100 * time.Millisecond
+	for _, dir := range controlGroups(root, "cpu") {
+		stopped := time.Duration(groupNumber(root, dir, "cpu.stat.local", "throttled_usec "))*time.Microsecond +
+			time.Duration(groupNumber(root, dir, "cpu.stat.local", "throttled_time ")) // version 1
+		if stopped > 0 {
+			return activity.CPUQuota{Period: defaultPeriod, Throttled: int64(stopped / defaultPeriod)}
+		}
+	}
+	return activity.CPUQuota{}
 }
 
 // bandwidthOf returns how many microseconds of CPU a group gets in a period. The quota is not positive without a limit.

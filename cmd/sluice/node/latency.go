@@ -76,12 +76,15 @@ func (w *writeWatch) problems() (all []host.Problem) {
 		all = append(all, w.slowedProblem(l.Slowed))
 	}
 	if c := l.CPULimit; c != nil {
+		limit := fmt.Sprintf("its CPU limit of %.3g cores in %d %% of the scheduler's periods", c.Cores, c.Percent)
+		if c.Cores == 0 {
+			limit = "a CPU limit outside its container, such as that of an ECS task or a pod"
+		}
 		all = append(all, host.Problem{
 			Kind:     "cpu_throttled",
 			Severity: host.Warning,
-			Text: fmt.Sprintf("node %d is throttled by its CPU limit of %.3g cores in %d %% of the scheduler's periods, which delays all requests",
-				w.n.controller.NodeID(), c.Cores, c.Percent),
-			Remedy: "raise or remove the limit: --cpus in Docker, resources.limits.cpu in Kubernetes, or CPUQuota in systemd",
+			Text:     fmt.Sprintf("node %d is throttled by %s, which delays all requests", w.n.controller.NodeID(), limit),
+			Remedy:   "raise or remove the limit: --cpus in Docker, resources.limits.cpu in Kubernetes, or CPUQuota in systemd",
 		})
 	}
 	if w.n.broker.Engine.LostLeadershipToDisk() {

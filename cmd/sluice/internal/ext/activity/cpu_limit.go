@@ -4,13 +4,14 @@ import "time"
 
 // CPUQuota is a control group's limit, and the number of its periods in which the process has used it up.
 type CPUQuota struct {
-	Cores     float64
+	Cores     float64 // 0 if the limit is not visible
 	Period    time.Duration
 	Throttled int64
 }
 
 // CPULimit says that a broker is slow because of the CPU limit of its container.
 type CPULimit struct {
+	// Cores is 0 if the limit is that of a group around the container. Percent is then an estimate.
 	Cores float64 `json:"cores"`
 	// Percent is the share of the scheduler's periods in which the broker was stopped.
 	Percent int `json:"percent"`
