@@ -39,7 +39,8 @@ func TestDevSyncsOnlyOnRequest(t *testing.T) {
 }
 
 func TestOnlyNewLocalClustersHaveFewInternalPartitions(t *testing.T) {
-	const few, own = "offsets.topic.num.partitions=3", "offsets.topic.num.partitions=7"
+	const few = "transaction.state.log.num.partitions=3"
+	const replaced, own = "offsets.topic.num.partitions=3", "offsets.topic.num.partitions=7"
 	arguments := func(l *local) []string {
 		flags := localFlags{n: 3, port: 19092, overrides: []string{own}, overridesSet: true}
 		if err := flags.plan(l); err != nil {
@@ -49,7 +50,7 @@ func TestOnlyNewLocalClustersHaveFewInternalPartitions(t *testing.T) {
 	}
 
 	args := arguments(&local{})
-	if at := slices.Index(args, few); at < 0 || slices.Index(args, own) < at {
+	if !slices.Contains(args, few) || !slices.Contains(args, own) || slices.Contains(args, replaced) {
 		t.Errorf("a new cluster starts with %q", args)
 	}
 
