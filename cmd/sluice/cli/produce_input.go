@@ -16,7 +16,7 @@ import (
 // recordSource returns the function that reads the next record of standard input.
 func (e *env) recordSource(o *produceFlags) (func() (*kgo.Record, error), error) {
 	if e.records.Parse != nil {
-		return e.records.Parse(e.stdin), nil
+		return e.prompting(e.records.Parse(e.stdin)), nil
 	}
 
 	in, err := e.textInput(o)
@@ -24,6 +24,17 @@ func (e *env) recordSource(o *produceFlags) (func() (*kgo.Record, error), error)
 		return nil, err
 	}
 	return o.source(in)
+}
+
+// prompting prints the prompt of Kafka's console producer before each line that a person types.
+func (e *env) prompting(next func() (*kgo.Record, error)) func() (*kgo.Record, error) {
+	if !e.interactive() || !isTerminal(e.stdout) {
+		return next
+	}
+	return func() (*kgo.Record, error) {
+		writeTo(e.stdout, ">")
+		return next()
+	}
 }
 
 // source gives the function that reads the next record of the input; io.EOF ends it.

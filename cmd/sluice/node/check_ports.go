@@ -17,6 +17,8 @@ type boundAddress struct {
 	setting, addr string
 	// movable means that the listener takes another port if an earlier one has this.
 	movable bool
+	// advice says how to move a listener whose setting does not.
+	advice string
 }
 
 // boundAddresses returns the addresses in the order in which a start binds them.
@@ -40,6 +42,9 @@ func boundAddresses(static *config.Static, cfg *config.Broker, clients []config.
 			first = cfg.Listeners[0]
 		}
 		add("the peer listener", false, peerListener(cfg.Peer, first, seeds, authenticatesPeers(cfg.Peer)).Addr())
+		if cfg.Peer.From != "listeners" {
+			all[len(all)-1].advice = "; sluice.peer.listener=HOST:PORT moves the peer listener, and sluice.seeds must name that port"
+		}
 	}
 
 	for _, l := range clients {
@@ -54,8 +59,8 @@ func checkPorts(all []boundAddress) error {
 	for i, later := range all {
 		for _, earlier := range all[:i] {
 			if !later.movable && overlap(earlier.addr, later.addr) {
-				errs = append(errs, fmt.Errorf("%s (%s) and %s (%s) use the same port: give one of them another%s",
-					earlier.setting, earlier.addr, later.setting, later.addr, wildcardAdvice(earlier.addr, later.addr)))
+				errs = append(errs, fmt.Errorf("%s (%s) and %s (%s) use the same port: give one of them another%s%s",
+					earlier.setting, earlier.addr, later.setting, later.addr, wildcardAdvice(earlier.addr, later.addr), earlier.advice+later.advice))
 			}
 		}
 	}

@@ -49,7 +49,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 	if c.byPrincipal || len(o.Alternates) > 0 && o.Alternates[0].Authorize != nil {
 		n.keys.periodically(c.tcp.Reauthorize)
 	}
-	if datadir.WorldReadable(p.SecretFile) {
+	if datadir.WorldReadable(p.SecretFile) && !isContainerSecret(p.SecretFile) {
 		n.o.Logger.Warn("sluice.peer.secret.file is readable by all local users, who could join as a broker; run chmod o-r on it",
 			"file", p.SecretFile)
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -18,4 +19,9 @@ func dataFS(o Options) vfs.FS {
 		}
 	}
 	return datadir.FS(o.machineFS, o.Dir)
+}
+
+// isContainerSecret reports whether an engine has chosen a file's mode, in a container that other users cannot see into.
+func isContainerSecret(name string) bool {
+	return mounts.Within(name, "/run/secrets") && mounts.Read().InContainer(mounts.HasEngineMarker())
 }

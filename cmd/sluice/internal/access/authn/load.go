@@ -292,7 +292,11 @@ func (l *loader) oauth(settings scope, entries []JAASEntry) (*oauthVerifier, err
 	const urlKey = "sasl.oauthbearer.jwks.endpoint.url"
 	location, err := url.Parse(settings.get(urlKey))
 	if err != nil || !slices.Contains([]string{"https", "http", "file"}, location.Scheme) {
-		return nil, errors.New("set " + urlKey + " to an https, http or file URL; unsigned tokens are not supported")
+		remedy := "set " + urlKey + " to an https, http or file URL"
+		if len(settings.list("sasl.enabled.mechanisms")) > 1 {
+			remedy += ", or remove OAUTHBEARER from sasl.enabled.mechanisms, which leaves the other mechanisms working"
+		}
+		return nil, errors.New(remedy + "; unsigned tokens are not supported")
 	}
 	if location.Scheme == "http" {
 		l.warn(settings, urlKey, "the OAuth signing keys are loaded without TLS; use https")

@@ -62,6 +62,9 @@ func (r Risk) Remedy() string {
 	switch {
 	case r.Fatal():
 		return fmt.Sprintf("set %s to a lasting place, such as below /var/lib/sluice", r.Setting) + otherwise
+	case r.Cause == AnonymousVolume:
+		return fmt.Sprintf(`stop the node, copy the files to the volume at %s with "docker cp -a", and set %s to that path; or, to start `+
+			`empty there and discard this node's records, set that alone and run "docker compose up --renew-anon-volumes"`, r.Unused, r.Setting) + otherwise
 	case r.Unused != "":
 		return fmt.Sprintf("stop the node, copy the files to the volume at %s, and set %s to that path", r.Unused, r.Setting) + otherwise
 	}
