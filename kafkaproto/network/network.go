@@ -17,8 +17,10 @@ type Network interface {
 	Dial(ctx context.Context, dialer net.Dialer, address string) (net.Conn, error)
 }
 
-// Listen binds a TCP address on n.
+// Listen binds a TCP address on n. It turns off Multipath TCP, Go's default, whose sockets reject the options that bound a
+// receive buffer. Such a client falls back to TCP.
 func Listen(n Network, config net.ListenConfig, address string) (net.Listener, error) {
+	config.SetMultipathTCP(false)
 	if n == nil {
 		return config.Listen(context.Background(), "tcp", address)
 	}
