@@ -18,8 +18,8 @@ const (
 	admittedFor = 30 * time.Second
 
 	// clusterBurst is how far producers with acks=0 may run ahead of the disks and links. An election waits for several
-	// syncs, each behind that backlog. A single node has none, so singleBurst only stays below the clients' timeouts of 10 s.
-	clusterBurst, singleBurst = 2 * time.Second, 8 * time.Second
+	// syncs, each behind that backlog. A single node has none, so singleBurst only stays below a request timeout of 30 s.
+	clusterBurst, singleBurst = 2 * time.Second, 15 * time.Second
 	// stoppingBurst is what a single node can still sync once it has read its sockets.
 	stoppingBurst = 20 * time.Second
 )

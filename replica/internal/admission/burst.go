@@ -1,9 +1,6 @@
 package admission
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 // A producer with acks=0 takes a record for sent while it is still in a socket, where it can be reordered or lost. So its
 // tickets, which are called one-way, may exceed a window by what that resource has shown to complete in some seconds.
@@ -15,9 +12,10 @@ import (
 const (
 	// maxOneWayLog keeps a log below the 64 MiB without a commit at which its leader rejects batches.
 	maxOneWayLog = 48 << 20
-	// drainHorizon is the busy time over which a drain is averaged. Less evidence counts as if the rest had been idle,
-	// because a throttled volume is much faster for its first bytes.
-	drainHorizon = time.Second
+	// minEvidence is the shortest time over which a rate counts, because a throttled volume is much faster for a moment.
+	minEvidence = 500 * time.Millisecond
+	// A rate counts for one or two times shownFor, and until the next ticket is complete.
+	shownFor = 30 * time.Second
 )
 
 // Burst is the time for which one-way tickets may exceed a window.
@@ -72,33 +70,34 @@ func (m *Machine) isOneWayReady(now time.Duration, t *Ticket) bool {
 	return t.route.hasRoomForOneWay(t.route.oneWay, burst)
 }
 
-// drain measures the rate at which a resource completes tickets while it has any.
-type drain struct {
-	bytes, seconds float64 // decaying sums
-	countedAt      time.Duration
+// shownRate is the highest rate at which a resource has lately completed tickets. Each sample is a run of tickets, from the
+// first grant to the last completion, and so a lower bound. Shorter samples would mislead: a sync also writes what is appended
+// while it runs, and the next one then ends at once.
+type shownRate struct {
+	runSince time.Duration
+	runBytes int64
+
+	best, earlier float64 // in bytes per second
+	bestSince     time.Duration
 }
 
-func (d *drain) complete(now time.Duration, bytes int64) {
-	took := (now - d.countedAt).Seconds()
-	kept := math.Exp(-took / drainHorizon.Seconds())
-
-	d.bytes = d.bytes*kept + float64(bytes)
-	d.seconds = d.seconds*kept + took
-	d.countedAt = now
-}
-
-// within returns the bytes that the resource has shown to complete in some time.
-func (d *drain) within(length time.Duration) int64 {
-	return int64(d.bytes * length.Seconds() / max(d.seconds, drainHorizon.Seconds()))
-}
-
-// timeFor returns how long some bytes take, up to a limit.
-func (d *drain) timeFor(bytes int64, limit time.Duration) time.Duration {
-	switch {
-	case bytes == 0:
-		return 0
-	case d.bytes == 0:
-		return limit
+// complete starts another run once the ticket's own delay is a small part of it.
+func (s *shownRate) complete(now time.Duration, t *Ticket) {
+	if s.runBytes == 0 || now-s.runSince > max(2*minEvidence, 4*(now-t.grantedAt)) {
+		s.runSince = t.grantedAt
+		s.runBytes = 0
 	}
-	return time.Duration(min(float64(bytes)*d.seconds/d.bytes, limit.Seconds()) * float64(time.Second))
+	s.runSince = min(s.runSince, t.grantedAt)
+	s.runBytes += t.Size
+
+	if (now - s.bestSince).Abs() > shownFor {
+		s.earlier = s.best
+		s.best = 0
+		s.bestSince = now
+	}
+	s.best = max(s.best, float64(s.runBytes)/max(now-s.runSince, minEvidence).Seconds())
+}
+
+func (s *shownRate) within(length time.Duration) int64 {
+	return int64(max(s.best, s.earlier) * length.Seconds())
 }

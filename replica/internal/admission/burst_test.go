@@ -104,3 +104,17 @@ func TestOneWayWriterWaitsForAStuckPartition(t *testing.T) {
 		t.Errorf("the leader has accepted %d MiB without a commit", ahead/mib)
 	}
 }
+
+// A throttled volume completes each batch of a moderate load at once, which says nothing of its rate.
+func TestModerateLoadShowsOnlyItsOwnRate(t *testing.T) {
+	w := newWorld(1, hardware{disk: 6 * mib, sync: ms, burst: 50 * ms})
+	w.start(1, client{size: 200 << 10, interval: 100 * ms})
+	w.run(time.Minute)
+
+	light := w.start(1, application)
+	w.start(3, flooding)
+	w.run(10 * time.Second)
+	if p99(light) > 2*modelBurst {
+		t.Errorf("the flood has delayed the application by %v", p99(light))
+	}
+}

@@ -22,6 +22,7 @@ type window struct {
 	light [classes]int64 // the parts of used that have passed the queue
 	// oneWay is the part of used with acks=0. It and the rest each have the limit, so that neither starves the other.
 	oneWay int64
+	shown  shownRate
 	drain  drain
 
 	roundTrip time.Duration // of a route
@@ -65,7 +66,7 @@ func (w *window) hasRoomForOneWay(used int64, burst time.Duration) bool {
 	}
 
 	w.period.limited = true
-	return used < w.limit+w.drain.within(burst)
+	return used < w.limit+w.shown.within(burst)
 }
 
 func (w *window) hasRoomForLight(t *Ticket) bool { return w.light[t.class] < w.limit/2 }
@@ -100,6 +101,7 @@ func (w *window) measure(now time.Duration, t *Ticket, goal time.Duration) {
 	p.bytes += t.Size
 	p.byteSeconds += float64(t.Size) * (now - t.grantedAt).Seconds()
 	w.usedAt = now
+	w.shown.complete(now, t)
 	w.drain.complete(now, t.Size)
 
 	delay := time.Duration(p.byteSeconds / float64(p.bytes) * float64(time.Second))
