@@ -35,6 +35,8 @@ type produceFlags struct {
 	linger           time.Duration
 	maxBytes         int32
 	encode           encodeFlags
+	partitionerName  string
+	partitioner      partitioner
 
 	// These are for -J.
 	jsonLines                 bool
@@ -72,6 +74,9 @@ TOPIC replaces the topic of the lines, and must exist. After a failure, the comm
 			if err := cmp.Or(o.encode.check(cmd.Flags().Changed), o.checkJSON(cmd.Flags().Changed)); err != nil {
 				return err
 			}
+			if err := o.choosePartitioner(cmd.Flags().Changed("partitioner")); err != nil {
+				return err
+			}
 			if o.jsonLines {
 				return e.produceJSON(&o, args)
 			}
@@ -93,11 +98,13 @@ TOPIC replaces the topic of the lines, and must exist. After a failure, the comm
 	f.StringVarP(&o.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&o.acks, "acks", "all", "required acknowledgements: all (or -1), 1 or 0")
 	f.Int32VarP(&o.partition, "partition", "p", -1, "partition for every record (default: chosen by key)")
+	f.StringVar(&o.partitionerName, "partitioner", "java", "place keys like this client: java, librdkafka or sarama; with -J it implies -p -1")
 	f.DurationVar(&o.linger, "linger", 5*time.Millisecond, "time to wait for more records before sending a batch")
 	f.Int32Var(&o.maxBytes, "max-message-bytes", 1000012, "maximum size of a record batch in bytes")
 	acceptSize(f.Lookup("max-message-bytes"))
 	_ = cmd.RegisterFlagCompletionFunc("compression", cobra.FixedCompletions(slices.Clone(codecNames),
 		cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("partitioner", cobra.FixedCompletions(partitionerNames(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -147,6 +154,8 @@ func (o *produceFlags) options(e *env, topic string) ([]kgo.Opt, error) {
 	}
 	if o.partition >= 0 || strings.Contains(o.format, "%p") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	} else if o.partitioner.place != nil && o.partitioner.name != "java" { // That is the client's default, which this equals for records without a key.
+		opts = append(opts, kgo.RecordPartitioner(kgo.UniformBytesPartitioner(64<<10, true, true, o.partitioner.place)))
 	}
 	return opts, nil
 }

@@ -47,8 +47,9 @@ type jsonInput struct {
 // jsonTarget is a topic that receives records.
 type jsonTarget struct {
 	partitions int
-	byKey      kgo.TopicPartitioner
 	encoders   schemas.Encoders
+	// sampled is true once its keys were compared with the partitioner.
+	sampled bool
 }
 
 // check reads a regular file to its end and rewinds it, so that a bad line stores nothing. It leaves a pipe alone.
@@ -161,7 +162,7 @@ func (in *jsonInput) target(topic string) (*jsonTarget, error) {
 		return nil, failf(exitNotFound, "topic %.250q has no partitions", topic)
 	}
 
-	t := &jsonTarget{partitions: len(details[0].Partitions), byKey: kgo.StickyKeyPartitioner(nil).ForTopic(topic)}
+	t := &jsonTarget{partitions: len(details[0].Partitions)}
 	if in.registry != nil {
 		if t.encoders, err = in.registry.Encoders(ctx, topic, in.o.encode.key, in.o.encode.value); err != nil {
 			return nil, err
@@ -199,7 +200,7 @@ func (in *jsonInput) warnOfOldDecoding(part schemas.Part, data []byte, topic str
 	}
 }
 
-// place sets the partition. Without one from the line or from -p, the key chooses it as in Kafka's clients.
+// place sets the partition. Without one from the line or from -p, the partitioner chooses it by the key.
 func (in *jsonInput) place(r *kgo.Record, t *jsonTarget, number int64) error {
 	if in.o.partitionSet {
 		r.Partition = in.o.partition
@@ -210,7 +211,11 @@ func (in *jsonInput) place(r *kgo.Record, t *jsonTarget, number int64) error {
 		return failf(exitNotFound, "topic %s has no partition %d; add partitions, or choose them by key with -p -1", r.Topic, r.Partition)
 	case r.Partition >= 0:
 	case r.Key != nil:
-		r.Partition = int32(t.byKey.Partition(r, t.partitions))
+		if !t.sampled && t.partitions > 1 {
+			t.sampled = true
+			in.e.warnOfOtherPartitioner(in.c, r.Topic, t.partitions, in.o.partitioner)
+		}
+		r.Partition = int32(in.o.partitioner.place(r.Key, t.partitions))
 	default:
 		r.Partition = int32(number / keylessRun % int64(t.partitions))
 	}

@@ -86,6 +86,8 @@ func (p parser) record() (line Line, err error) {
 			r.Headers, err = p.headers()
 		case "offset", "timestamp_type", "delivery_count": // The broker sets these.
 			err = p.Decode(new(json.RawMessage))
+		case "tstype", "payload":
+			err = fmt.Errorf("%w; the format of kcat -J is not supported, so save the records with sluice consume -J --raw", errUnknownField)
 		default:
 			err = errUnknownField
 		}

@@ -61,6 +61,7 @@ var badLines = map[string]string{
 	`{"value":"a"}{"value":"b"}`:              "text follows",
 	`{"key":"k"}`:                             `field "value" is missing`,
 	`{"key":"k","payload":"v"}`:               `field "payload": sluice consume -J writes no such field`,
+	`{"tstype":"create"}`:                     "the format of kcat -J is not supported",
 	`{"Value":"v"}`:                           "no such field",
 	`{"value":"a","value":"b"}`:               "appears twice",
 	`{"value":{"total":1}}`:                   "expected a string or null",
