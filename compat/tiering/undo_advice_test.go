@@ -21,7 +21,7 @@ func TestDeletionsNameTheirRestore(t *testing.T) {
 		address := cluster.FreeAddress(t)
 		r := start(t, 1, keepObjects, tieredByDefault, "sluice.http.listeners="+address)
 		ends := make(map[string]int64)
-		for _, topic := range []string{"deleted", "trimmed", "patched", "applied", "inheriting"} {
+		for _, topic := range []string{"deleted", "trimmed", "patched", "applied", "inheriting", "shortened"} {
 			r.Sluice("topic create -p 1 " + topic)
 			r.Produce(topic, 0, 10)
 			ends[topic+"-0"] = 10
@@ -51,6 +51,11 @@ func TestDeletionsNameTheirRestore(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "topics.yaml")
 		r.Must(os.WriteFile(file, []byte("topics: [{name: applied, config: {retention.ms: 1}}]"), 0o600))
 		r.mistake("apply --yes -f " + file)
+		for _, line := range []string{"kafka-configs --alter --topic shortened --add-config retention.ms=1", "kafka-topics --delete --topic shortened"} {
+			if result := r.Exec("", append(strings.Fields(line), "--bootstrap-server", r.Servers())...); result.Status != 0 || !advice.MatchString(result.Stderr) {
+				t.Errorf("%s gave no deadline: %+v", line, result)
+			}
+		}
 		r.mistake("config set broker log.retention.ms=1")
 	})
 }

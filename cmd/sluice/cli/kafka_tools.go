@@ -73,10 +73,13 @@ func (h toolHost) run(to kafkatools.Connection, args []string, extra ...*cobra.C
 		return fmt.Errorf("client properties: %w", err)
 	}
 
+	props := properties{name: "client properties", values: values}
+	e.environ = e.environFor(props)
+
 	root := e.root()
 	root.AddCommand(extra...)
 	e.commandConfig = ""
-	e.source = propertySource{loaded: &properties{name: "client properties", values: values}}
+	e.source = propertySource{loaded: &props}
 	root.SetArgs(append([]string{args[0], "--quiet", "--bootstrap-server=" + to.Bootstrap, "--timeout=" + to.Timeout.String()}, args[1:]...))
 	return root.Execute()
 }

@@ -128,6 +128,11 @@ func (c *call) bindings(pattern acl.Pattern) (all []acl.Binding, err error) {
 		if err != nil {
 			return nil, err
 		}
+		if len(ops) == 0 && c.has("producer") && c.has("topic") { // As in Kafka.
+			c.Sayf("warning: --producer has no effect on %s", r)
+			continue
+		}
+
 		for _, effect := range []string{"allow", "deny"} {
 			if !c.has(effect + "-principal") {
 				continue

@@ -146,7 +146,7 @@ func (c *call) alterConfigs(e entity, added map[string]string, deleted []string)
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
 	}
 	err = c.admin(func(ctx context.Context, cl *service.Client) error {
-		if err := settings.Alter(ctx, cl, r, changes, false); err != nil {
+		if err := c.alterWithAdvice(ctx, cl, r, changes); err != nil {
 			return err
 		}
 

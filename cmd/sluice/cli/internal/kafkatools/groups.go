@@ -169,6 +169,11 @@ func (c *call) resetter() (func(context.Context, *service.Client, string) error,
 	return func(ctx context.Context, cl *service.Client, name string) error {
 		seek.Group = name
 		plan, err := groups.PlanSeek(ctx, cl, seek)
+		if c.has("all-topics") && errors.Is(err, groups.ErrNoOffsets) { // As in Kafka, so that a job can run before the consumers.
+			c.Sayf("warning: %v", err)
+			c.Printf("\nGROUP           TOPIC           PARTITION  NEW-OFFSET\n")
+			return nil
+		}
 		if err == nil && c.has("execute") {
 			err = plan.Apply(ctx, cl)
 		}

@@ -97,7 +97,7 @@ func (c *call) existingTopics(ctx context.Context, cl *service.Client, changes b
 		names = append(names, t.Name)
 	}
 
-	if err == nil && len(names) == 0 && c.has("topic") && !c.has("if-exists") {
+	if err == nil && len(names) == 0 && c.get("topic") != "" && !c.has("if-exists") {
 		err = missingTopicError(c.get("topic"))
 	}
 	return names, err
@@ -172,7 +172,7 @@ func (c *call) deleteTopics(ctx context.Context, cl *service.Client) error {
 		return err
 	}
 
-	outcomes := topics.DeleteAll(ctx, cl, names)
+	outcomes := c.deleteWithAdvice(ctx, cl, names)
 	for _, name := range names {
 		err = errors.Join(err, outcomes[name])
 	}

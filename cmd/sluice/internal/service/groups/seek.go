@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -68,6 +69,9 @@ type Move struct {
 	To        int64  `json:"to_offset"`
 	End       int64  `json:"end_offset"`
 }
+
+// ErrNoOffsets marks a reset of all topics of a group that has none.
+var ErrNoOffsets = errors.New("no committed offsets")
 
 // SeekPlan is a resolved offset reset.
 type SeekPlan struct {
@@ -148,7 +152,7 @@ func (s *Seek) selectPartitions(ctx context.Context, c *service.Client, committe
 	case len(s.Topics) > 0:
 		return nil
 	case len(committed) == 0:
-		return service.Errorf(service.NotFound, "group %q has no committed offsets%s", s.Group, c.Style.Advice(service.NoOffsets, s.Group))
+		return service.Errorf(service.NotFound, "group %q has %w%s", s.Group, ErrNoOffsets, c.Style.Advice(service.NoOffsets, s.Group))
 	default:
 		for p := range committed {
 			selected[p.Topic] = nil
