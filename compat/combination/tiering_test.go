@@ -81,6 +81,7 @@ func (w *world) restoreCopies() {
 		w.requireCopy(t, report, copied, kept)
 		found += len(copied)
 	}
+	w.do("topic restore --cancel")
 	if found == 0 && slices.ContainsFunc(w.topics, func(t topic) bool { return tiered(t.settings) }) {
 		w.T.Error("the copies have no record")
 	}

@@ -19,6 +19,7 @@ func TestBackupsHideTopics(t *testing.T) {
 		r.Sluice("topic delete payroll --yes")
 		r.Sluice("topic restore payroll --as salaries --yes")
 		r.Sluice("topic delete orders --yes")
+		r.Sluice(resumePurges)
 		r.Await(`incomplete +- +orders,payroll\n`, "remote backups")
 
 		r.Sluice("acl create --principal ANONYMOUS --operation create,alter,alterconfigs,describe --cluster")

@@ -17,7 +17,7 @@ import (
 )
 
 // advice matches what a command that deletes records says about a tiered topic: the time of a backup, and the deadline.
-var advice = regexp.MustCompile(`run "sluice topic restore \S+ --backup ([^ "]+)[^"]*"(?: for each)? before (\S+)`)
+var advice = regexp.MustCompile(`run "sluice topic restore [^"]+ --backup ([^ "]+)[^"]*" before (\S+)`)
 
 // mistake runs a command that deletes tiered records, and returns its advice.
 func (r *rig) mistake(line string) (deadline time.Time, backup string) {

@@ -76,6 +76,7 @@ func TestTopicRestoreOutlastsItsDeadline(t *testing.T) {
 		r.Expect(4, "is being restored", "topic create deleted")
 		r.Expect(4, "a restore is running", "remote prune --yes --topic-id="+source.String())
 
+		r.Sluice(resumePurges) // The running restores keep their objects in any case.
 		time.Sleep(40 * time.Second)
 		r.Await(`"progress": "copied .* of `, "topic restore deleted --dry-run -o json")
 		r.Sluice("cluster restore --dry-run")
@@ -99,6 +100,7 @@ func TestTopicRestoreOutlastsItsDeadline(t *testing.T) {
 
 		failed.Restart()
 		r.Healthy()
+		r.Sluice(resumePurges)
 		r.awaitPurged(source)
 		for topic, records := range want {
 			r.Await("", fmt.Sprintf("partition leader %s/0 %d", topic, r.number(failed)))
@@ -129,7 +131,7 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		r.Must(first.Start())
 		r.Poll("a copy", func() bool { return len(r.objects(".data")) > len(objects) })
 		bubble.SetDisk(r.Brokers[0], bytesIn(t, r.Brokers[0].DataDir())+1_500_000, 0)
-		r.Expect(0, "cancelled", "topic restore state --cancel")
+		r.Expect(0, "cancelled(?s).*paused until", "topic restore state --cancel")
 		r.startRestore(earlier, restore.Loading)
 		r.Expect(4, "with other options", "topic restore state --yes")
 		if status := first.ExitCode(); status != 3 {
@@ -156,6 +158,7 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		r.Expect(4, "has finished", "topic restore state --cancel")
 
 		r.Sluice("config set broker sluice.remote.delete.delay.ms=2000")
+		r.Sluice(resumePurges)
 		kept := r.partition("state").Topic.String()
 		r.Poll("the purge of the other ids", func() bool {
 			return !slices.ContainsFunc(r.objects(".data"), func(path string) bool { return !strings.Contains(path, kept) })

@@ -24,6 +24,7 @@ const (
 	withAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 	shortDelay     = "sluice.remote.delete.delay.ms=10000"
 	confirm        = "topic alter -c sluice.cleanup.suspended=false "
+	resumePurges   = "topic restore --cancel"
 )
 
 // records returns the committed records of a topic with their partitions, offsets and times, sorted.
@@ -106,8 +107,8 @@ func TestTopicRestoreUndoesADeletion(t *testing.T) {
 		r.Expect(0, `would restore topic orders (?s).*orders +0 +0 +100 `, "topic restore orders --dry-run")
 		r.Expect(2, "pass --yes", "topic restore orders")
 		r.Expect(3, "", "topic describe orders")
-		r.Expect(0, `restored topic orders (?s).*-c sluice.cleanup.suspended=false`, "topic restore orders --yes")
-		r.Expect(4, "was restored from backup .* --as", "topic restore orders --yes")
+		r.Expect(0, `have members: "audit", "billing"; stop (?s).*restored topic orders .*-c sluice.cleanup.suspended=false`, "topic restore orders --yes")
+		r.Expect(0, `restored already(?s).*not restored: .*orders-0 \(offsets from 100\)`, "topic restore orders --yes")
 
 		for offset, consumer := range consumers {
 			if got := r.firstRecords(consumer, 1); got[0].Offset != offset {
@@ -118,7 +119,10 @@ func TestTopicRestoreUndoesADeletion(t *testing.T) {
 		r.Expect(0, "^7\n$", "consume orders.all -g viewers -n 1 -q --read-committed")
 		r.Expect(0, `(?s)"replicas": 3.*"120000"`, "topic describe orders -o json")
 
+		r.Sluice(resumePurges)
 		r.awaitPurged(old)
+		r.Expect(0, `restored topic orders (?s).*orders +0 +0 +100 `, "topic restore orders")
+		r.Sluice(resumePurges)
 		cleared := r.Problem("cleanup_suspended")
 		r.Expect(5, "wait for an operator", "topic alter orders --unset sluice.cleanup.suspended")
 		time.Sleep(2 * time.Minute)
@@ -216,6 +220,7 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 		r.Expect(0, "this deletes the objects .* older than", "config set broker sluice.remote.delete.delay.ms=2000")
 		source := r.partition("trimmed").Topic
 		r.Sluice("topic delete trimmed --yes")
+		r.Sluice(resumePurges)
 		r.awaitPurged(source)
 		r.Sluice("remote verify")
 		r.Expect(4, "would leave out uploaded records", "topic restore trimmed --yes --backup "+before)
@@ -248,8 +253,14 @@ func TestTopicRestoreBringsBackAQueue(t *testing.T) {
 		r.mistake("queue delete jobs --force --yes")
 		worker := r.Connect(kgo.ShareGroup("jobs"), kgo.ConsumeTopics("jobs", "other"), kgo.MetadataMaxAge(100*time.Millisecond))
 		r.Await("jobs +Stable", "group list")
-		r.Expect(0, "not restored: dead-letter topics.*: dlq.jobs", "topic restore jobs --yes")
-		r.Sluice("topic restore dlq.jobs --yes")
+		r.Expect(0, "(?s)would restore topic dlq.jobs .*would restore topic jobs ", "topic restore jobs --dry-run")
+		if got := site.JSON[restore.Report](r.Site, "topic restore jobs --yes"); got.Stage != restore.Done || len(got.Lost) != 1 {
+			t.Errorf("the restore of the queue is %+v, want one that loses only the last records", got)
+		}
+		r.Expect(0, "restored already", "topic restore dlq.jobs --yes")
+		cleared := r.Problem("purges_paused")
+		r.Sluice(resumePurges)
+		cleared()
 
 		if got := r.Sluice("export"); got != exported {
 			t.Errorf("the export is\n%s\nwant\n%s", got, exported)
@@ -325,6 +336,7 @@ func TestLongerDeleteDelayBuysTime(t *testing.T) {
 		r.Holds("copy", 0, 10)
 
 		r.Expect(0, "this deletes .*"+shortDelay, "config set broker --unset sluice.remote.delete.delay.ms")
+		r.Sluice(resumePurges)
 		r.awaitPurged(deleted)
 		r.awaitPurged(trimmed)
 	})
@@ -369,6 +381,7 @@ func TestEraseCheckNamesARestoredCopy(t *testing.T) {
 		r.Sluice("produce -K : people", "ada:secret", "bob:stays")
 		r.awaitBackedUp(map[string]int64{"people-0": 2})
 		r.Sluice(fmt.Sprint("topic restore people --as copy --yes --backup ", r.plan().Backup.Sequence))
+		r.Sluice(resumePurges)
 		source := r.partition("people").Topic
 		r.Expect(1, `bob +0 +source of this copy .*erase the key in topic people too`, "topic erase copy bob --check")
 
@@ -391,6 +404,8 @@ func TestEraseCheckNamesARestoredCopy(t *testing.T) {
 		r.Sluice("topic erase --yes second ada")
 		r.Expect(1, "compaction is suspended", "topic erase second ada --check")
 		r.Sluice(confirm + "second")
+		r.Expect(1, "object of a deleted topic .*purges are paused", "topic erase people ada --check")
+		r.Sluice(resumePurges)
 		r.Await("no value of 1 key", "topic erase people ada --check")
 		r.Await("no value of 1 key", "topic erase second ada --check")
 		if files := r.filesWith("secret"); len(files) > 0 {

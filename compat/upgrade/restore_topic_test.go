@@ -37,5 +37,5 @@ func TestTopicRestoreAfterAnUpgrade(t *testing.T) {
 	f.wantRollbackRejected(b, previous)
 	f.Holds("orders", 0, 10)
 	f.Expect(0, `^4\n`, "consume orders -g billing -n 1 -q")
-	f.Expect(4, "was restored from backup", "topic restore orders --yes")
+	f.Expect(0, "restored already", "topic restore orders --yes")
 }

@@ -171,7 +171,7 @@ var topicKeys = []Key{
 	{
 		Name: "mirror.source.topic.ids", Type: List, Null: true, Hidden: true, Ours: true, FeatureLevel: 6,
 		Valid: Valid{check: checkValueSize},
-		Doc: "The ids that the topic had in the clusters from which it was mirrored. A promotion sets it, and redrive " +
+		Doc: "The ids that the topic had before it was mirrored or restored. A promotion or `sluice topic restore` sets it, and redrive " +
 			"uses it to find the record of a dead letter.",
 	},
 	{

@@ -6,10 +6,10 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// restoreHoldRecord creates, renews or removes a hold, which keeps objects while a command prepares the restore of a topic.
-// The start of that restore removes it too.
+// restoreHoldRecord creates, renews or removes a hold, which is a request to restore a topic. While any hold exists, the
+// purges of deleted records are paused. The start of a restore removes a hold with the name of its new topic.
 type restoreHoldRecord struct {
-	// Name is that of the new topic, and Topic that in the backup.
+	// Name identifies the hold, and Topic is the name in the backup.
 	Name  string `json:"name"`
 	Topic string `json:"topic,omitempty"`
 	// Version is that of the image before the record.
@@ -31,7 +31,7 @@ func (s *topicRestores) release(name string) {
 	s.holds = slices.DeleteFunc(slices.Clone(s.holds), func(h restoreHoldRecord) bool { return h.Name == name })
 }
 
-// RestoreHolds returns the version of each hold, by the name of the topic whose restore it prepares.
+// RestoreHolds returns the version of each hold, by its name.
 func (i *Image) RestoreHolds() map[string]int64 {
 	versions := make(map[string]int64)
 	for _, h := range i.topicRestores.holds {
@@ -40,14 +40,9 @@ func (i *Image) RestoreHolds() map[string]int64 {
 	return versions
 }
 
-// KeptForRestore reports whether a restore uses the objects of a topic id, or a hold keeps them. Each hold covers all
-// deleted topics, because only the backups have their names.
+// KeptForRestore reports whether a restore uses the objects of a topic id, or a hold has paused all purges.
 func (i *Image) KeptForRestore(topic kafkaproto.TopicID) bool {
-	covers := func(h restoreHoldRecord) bool {
-		t := i.TopicByID(topic)
-		return t == nil || t.Name == h.Topic
-	}
-	return i.RestoreUsing(topic) != nil || slices.ContainsFunc(i.topicRestores.holds, covers)
+	return len(i.topicRestores.holds) > 0 || i.RestoreUsing(topic) != nil
 }
 
 // changeHold ignores the removal of a hold that is gone, or that has been renewed since a version.

@@ -56,6 +56,8 @@ type Request struct {
 	NoPositions bool `json:"no_positions,omitempty"`
 	// Hold is that of an earlier Report. ReleaseTopic then leaves a hold that another command has renewed.
 	Hold int64 `json:"hold,omitempty"`
+	// WithDeadLetters tells PlanTopic that the client also restores the DeadLetters of the Report.
+	WithDeadLetters bool `json:"with_dead_letters,omitempty"`
 }
 
 // Response is the response to RestoreCluster, version 0.
@@ -79,8 +81,19 @@ type Report struct {
 	// Choices are the result of a PlanTopic that names no backup, newest first. If none of them precedes a deletion of
 	// the topic, or if its name is taken, the report has nothing else.
 	Choices []Choice `json:"choices,omitempty"`
-	// Hold is the version of the hold that HoldTopic has created. It is 0 if the objects were kept already.
+	// Hold is the version of the hold that HoldTopic has created on a broker of release 0.11. Later ones leave it 0.
 	Hold int64 `json:"hold,omitempty"`
+	// PausedUntilMs is the earliest time at which the purges resume, if the request has paused them.
+	PausedUntilMs int64 `json:"paused_until_ms,omitempty"`
+	// Released is true if CancelTopic has found no restore to undo, and has withdrawn requests from the pause.
+	// StillPaused is true if those for another topic keep it.
+	Released    bool `json:"released,omitempty"`
+	StillPaused bool `json:"still_paused,omitempty"`
+	// DeadLetters are the missing dead-letter topics of a plan's queues, and Groups the groups that get positions.
+	DeadLetters []string `json:"dead_letter_topics,omitempty"`
+	Groups      []string `json:"groups,omitempty"`
+	// CreatedACLs describes the ACLs by which StartTopic has closed the new topic to those who may not read the old one.
+	CreatedACLs []string `json:"created_acls,omitempty"`
 }
 
 // version0 implements the methods that kmsg.Request and kmsg.Response share.

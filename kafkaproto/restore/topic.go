@@ -1,18 +1,20 @@
 package restore
 
 // The actions for one topic of a running cluster. They need feature level 12, and an older broker rejects them.
+// PlanTopic, StartTopic and HoldTopic pause the purges of deleted records for an hour, also if they fail.
 const (
-	// PlanTopic reads the bucket, checks the client's permissions and changes nothing.
+	// PlanTopic reads the bucket, checks the client's permissions and creates nothing.
 	PlanTopic Action = "plan-topic"
 	// StartTopic begins the restore, or returns its status if it is running. From then on its objects stay.
 	StartTopic Action = "start-topic"
 	// DescribeTopic returns the status of a restore that has started.
 	DescribeTopic Action = "describe-topic"
-	// CancelTopic undoes a restore that has not finished.
+	// CancelTopic undoes a restore that has not finished, and leaves the pause. Without such a restore it is ReleaseTopic.
+	// Without a topic it ends the pause for all topics.
 	CancelTopic Action = "cancel-topic"
-	// HoldTopic keeps the objects until StartTopic or ReleaseTopic, for at most 15 minutes. It reads nothing from the bucket.
+	// HoldTopic only pauses the purges. It reads nothing from the bucket.
 	HoldTopic Action = "hold-topic"
-	// ReleaseTopic ends a hold, and leaves a restore that has started.
+	// ReleaseTopic withdraws the topic's requests from the pause, and leaves a restore that has started.
 	ReleaseTopic Action = "release-topic"
 )
 

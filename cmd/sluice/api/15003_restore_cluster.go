@@ -20,6 +20,10 @@ func (b *Broker) restoreCluster(r *Request) {
 		}
 		if err == nil {
 			resp.Report, err = b.Backups.Handle(r.actor(), req)
+			for _, created := range resp.CreatedACLs {
+				r.changed(acl.Topic(req.As), 0, "%s", created)
+			}
+
 			switch req.Action {
 			case restore.Start:
 				r.changed(acl.Cluster(), kafkaproto.Code(err), "restore from backup %d", resp.Backup.Sequence)
@@ -29,7 +33,11 @@ func (b *Broker) restoreCluster(r *Request) {
 				r.changed(acl.Topic(cmp.Or(req.As, req.Topic)), kafkaproto.Code(err), "restore topic %.260q from backup %d",
 					req.Topic, cmp.Or(resp.Backup.Sequence, req.Backup))
 			case restore.CancelTopic:
-				r.changed(acl.Topic(cmp.Or(req.As, req.Topic)), kafkaproto.Code(err), "cancel the restore")
+				if req.Topic == "" {
+					r.changed(acl.Cluster(), kafkaproto.Code(err), "stop keeping the objects for all restores")
+				} else {
+					r.changed(acl.Topic(cmp.Or(req.As, req.Topic)), kafkaproto.Code(err), "cancel the restore")
+				}
 			case restore.HoldTopic:
 				r.changed(acl.Topic(req.Topic), kafkaproto.Code(err), "keep the objects for a restore")
 			case restore.ReleaseTopic:

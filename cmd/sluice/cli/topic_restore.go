@@ -3,14 +3,15 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
@@ -19,166 +20,169 @@ import (
 // shownRanges is how many partitions the table of backups shows.
 const shownRanges = 3
 
-const chooseBackup = "topic %s exists; choose a backup from before the mistake, and pass it with --backup and --as"
+const (
+	chooseBackup = "topic %s exists; choose a backup from before the mistake, and pass it with --backup and --as"
+	resumePurges = "sluice topic restore --cancel"
+)
 
 type topicRestoreFlags struct {
-	req                 restore.Request
-	form, backup        string
-	yes, dryRun, cancel bool
+	req                  restore.Request
+	form, backup, suffix string
+	yes, dryRun, cancel  bool
 }
 
 func (e *env) topicRestoreCommand() *cobra.Command {
 	var o topicRestoreFlags
 	cmd := &cobra.Command{
-		Use:   "restore TOPIC",
-		Short: "Bring back a tiered topic that was deleted, trimmed or given a wrong setting",
-		Long: `Creates a topic from the bucket, with the offsets, settings and group positions of a backup. It changes no existing
-topic, so a name that is taken needs --as. Start it within sluice.remote.delete.delay.ms of the mistake: from then on
-the cluster keeps the objects. The cluster continues if this command is interrupted; repeat it to see the progress.
+		Use:   "restore TOPIC...",
+		Short: "Bring back tiered topics that were deleted, trimmed or given a wrong setting",
+		Long: `Creates topics from the bucket, with the offsets, settings and group positions of a backup. A queue brings its dead
+letters. It changes no existing topic, so a name that is taken needs --as or --suffix.
+
+Run it within sluice.remote.delete.delay.ms of the mistake. Even a dry run or a failure pauses the purges of all deleted
+records, until an hour after the last request or restore. The cluster continues if this command is interrupted; repeat
+it to see the progress or the result.
 
 The default backup is the newest one from before the topic's deletion. For a topic that still exists, --dry-run lists
 the backups with the offsets that each brings back.
 
-With --as, the groups keep their positions in the live topic, and get those of the backup in the new one.
+Under a new name, the groups keep their positions in the live topic, and get those of the backup in the new one.
+ACLs close the new name to those who may not read the old one.
 Retention and compaction of the new topic wait until you set its sluice.cleanup.suspended to false.
 See "sluice docs backup-and-migration/backup".`,
-		Example: `  sluice topic restore orders --yes
+		Example: `  sluice topic restore orders payments --yes
   sluice topic restore orders --dry-run
   sluice topic restore orders --backup 2026-12-27T09:15:00Z --as orders-restored
-  sluice topic restore orders --cancel`,
-		Args:              cobra.MatchAll(e.minArgs(1, "a topic name"), cobra.MaximumNArgs(1)),
+  sluice topic restore orders --cancel   # undo its running restore
+  sluice topic restore --cancel          # resume the purges`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if o.cancel {
+				return nil
+			}
+			return e.minArgs(1, "a topic name")(cmd, args)
+		},
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 	}
 
 	f := cmd.Flags()
 	f.BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt")
-	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be restored, and change nothing")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be restored, and only pause the purges")
 	f.StringVar(&o.backup, "backup", "", "use the backup with this number, or the last one until this time; -10m needs --dry-run")
 	f.StringVar(&o.req.As, "as", "", "give the restored topic this name")
-	f.BoolVar(&o.req.NoPositions, "no-positions", false, "with --as, give no group a position in the new topic")
+	f.StringVar(&o.suffix, "suffix", "", "name each restored topic like the old one, followed by this text")
+	f.BoolVar(&o.req.NoPositions, "no-positions", false, "under a new name, give no group a position in the new topic")
 	f.BoolVar(&o.req.AcceptLoss, "accept-loss", false, "continue although uploaded objects are missing or corrupt")
-	f.BoolVar(&o.cancel, "cancel", false, "undo a restore that has not finished; its objects are then no longer kept")
+	f.BoolVar(&o.cancel, "cancel", false, "undo a restore that has not finished; if there is none, resume the purges")
 	outputFlag(cmd, &o.form, formTable)
 
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		switch { // An unset shell variable must not select a default.
-		case o.backup == "" && f.Changed("backup"):
-			return usagef("--backup is empty: use a number from --dry-run, or a time")
-		case o.req.As == "" && f.Changed("as"):
-			return usagef("--as is empty: give the name of the new topic")
-		case o.req.NoPositions && cmp.Or(o.req.As, args[0]) == args[0]:
-			return usagef("--no-positions needs --as with another name, because the topic's own consumers would skip or repeat its records")
-		case o.cancel && (o.dryRun || o.req.AcceptLoss || o.req.NoPositions || o.backup != ""):
-			return usagef("--cancel cannot be combined with --dry-run, --accept-loss, --no-positions or --backup")
+		if err := o.check(f.Changed, len(args)); err != nil {
+			return err
 		}
-
-		if err := cmp.Or(meta.CheckTopicName(args[0]), meta.CheckTopicName(cmp.Or(o.req.As, args[0]))); err != nil {
-			return usagef("%s", quoteLine(*kafkaproto.Message(err)))
+		topics, err := o.topics(args)
+		if err != nil {
+			return err
 		}
 
 		choice, err := e.parseBackup(o.backup, o.dryRun)
 		if err != nil {
 			return err
 		}
-		o.req.Topic = args[0]
-		o.req.Backup = choice.sequence
-		if choice.byTime {
-			o.req.TimeMs = max(choice.timeMs, 1)
+		for _, t := range topics {
+			t.req.Backup = choice.sequence
+			if choice.byTime {
+				t.req.TimeMs = max(choice.timeMs, 1)
+			}
 		}
-		return e.adminFor(0, func(_ context.Context, c *client) error { return e.restoreTopic(c, o) })
+
+		return e.adminFor(0, func(_ context.Context, c *client) error {
+			if o.cancel {
+				return e.cancelTopicRestores(c, topics)
+			}
+			return (&restoreRun{e: e, c: c, o: o, named: topics}).run()
+		})
 	}
 	return cmd
 }
 
-func (e *env) restoreTopic(c *client, o topicRestoreFlags) error {
-	name := cmp.Or(o.req.As, o.req.Topic)
-	if o.cancel {
-		_, err := e.topicRestoreRequest(c, o.req, restore.CancelTopic)
-		if err == nil {
-			e.say("cancelled the restore of topic %s", name)
-		}
-		return err
+func (o *topicRestoreFlags) check(given func(flag string) bool, topics int) error {
+	switch { // An unset shell variable must not select a default.
+	case o.backup == "" && given("backup"):
+		return usagef("--backup is empty: use a number from --dry-run, or a time")
+	case o.req.As == "" && given("as"):
+		return usagef("--as is empty: give the name of the new topic")
+	case o.suffix == "" && given("suffix"):
+		return usagef("--suffix is empty: give the end of the new names")
+	case o.req.As != "" && (topics != 1 || o.suffix != ""):
+		return usagef("--as needs exactly one topic, and no --suffix; for several topics, use only --suffix")
+	case o.suffix != "" && topics == 0:
+		return usagef("--suffix needs a topic")
+	case o.cancel && (o.dryRun || o.req.AcceptLoss || o.req.NoPositions || o.backup != ""):
+		return usagef("--cancel cannot be combined with --dry-run, --accept-loss, --no-positions or --backup")
 	}
-
-	report, err := e.runTopicRestore(c, o)
-	if err != nil {
-		return err
-	}
-	err = show(e, o.form, listing[restore.Report]{
-		single: true,
-		name:   func(restore.Report) string { return name },
-		text: func(w io.Writer, _ bool, one []restore.Report) {
-			writeTopicRestore(w, name, one[0], e.colorful(e.stdout))
-		},
-	}, []restore.Report{report})
-
-	switch {
-	case report.Stage == restore.Done:
-		e.say(`retention and compaction wait: check the settings, then run "sluice topic alter %s -c %s=false"`, name, config.CleanupSuspendedKey)
-	case report.Backup.Sequence == 0:
-		e.say(chooseBackup, o.req.Topic)
-	}
-	return err
+	return nil
 }
 
-func (e *env) runTopicRestore(c *client, o topicRestoreFlags) (report restore.Report, err error) {
-	req, name := o.req, cmp.Or(o.req.As, o.req.Topic)
-	if o.dryRun {
-		return e.topicRestoreRequest(c, req, restore.PlanTopic)
-	}
-	held, err := e.topicRestoreRequest(c, req, restore.HoldTopic)
-	if err != nil {
-		return report, err
-	}
-
-	var confirmed []restore.Partition
-	if !o.yes {
-		confirmed, err = e.confirmTopicRestore(c, &req)
-	}
-	if err == nil {
-		report, err = e.topicRestoreRequest(c, req, restore.StartTopic)
-	}
-	if err != nil {
-		if req.Hold = held.Hold; req.Hold != 0 { // An earlier command may still need its own hold.
-			_, _ = e.topicRestoreRequest(c, req, restore.ReleaseTopic) // The hold also expires.
+// topics returns each named topic once.
+func (o *topicRestoreFlags) topics(names []string) (all []*restoredTopic, err error) {
+	for n, name := range names {
+		req := o.req
+		req.Topic = name
+		if o.suffix != "" {
+			req.As = name + o.suffix
 		}
-		return report, err
-	}
 
-	e.say("restoring topic %s from backup %d; its objects stay until that ends", name, report.Backup.Sequence)
-	req.Action = restore.DescribeTopic
-	req.TopicID = report.TopicID
-	if report, err = e.followRestore(c, req, report); err != nil && codeOf(err) != exitNotFound {
-		err = fmt.Errorf("the restore has not finished; the cluster keeps trying, and this command can be repeated: %w", err)
+		t := newRestoredTopic(req)
+		if req.NoPositions && t.Name == name {
+			return nil, usagef("--no-positions needs --as with another name, because the topic's own consumers would skip or repeat its records")
+		}
+		if err := cmp.Or(meta.CheckTopicName(name), meta.CheckTopicName(t.Name)); err != nil {
+			return nil, usagef("%s", quoteLine(*kafkaproto.Message(err)))
+		}
+		if !slices.Contains(names[:n], name) {
+			all = append(all, t)
+		}
 	}
-
-	if err == nil && startsLater(report.Partitions, confirmed) {
-		writeTopicRestore(e.stderr, name, report, false)
-		err = failf(exitFailed, "topic %s was restored without some records of the confirmed plan, whose objects were deleted meanwhile", name)
-	}
-	return report, err
+	return all, nil
 }
 
-// confirmTopicRestore shows the plan and asks. It returns the confirmed partitions, and ties the request to what it has shown.
-func (e *env) confirmTopicRestore(c *client, req *restore.Request) ([]restore.Partition, error) {
-	plan, err := e.topicRestoreRequest(c, *req, restore.PlanTopic)
-	switch {
-	case err != nil:
-		return nil, err
-	case plan.Stage != "": // It is running, so there is nothing to confirm, unless it ends meanwhile.
-		req.TopicID = plan.TopicID
-		return nil, nil
-	case plan.Backup.Sequence == 0:
-		writeChoices(e.stderr, plan, false)
-		return nil, failf(exitConflict, chooseBackup, req.Topic)
+func (e *env) cancelTopicRestores(c *client, topics []*restoredTopic) (failures error) {
+	if len(topics) == 0 {
+		topics = []*restoredTopic{{}}
 	}
 
-	name := cmp.Or(req.As, req.Topic)
-	writeTopicRestore(e.stderr, name, plan, false)
-	req.Backup = plan.Backup.Sequence
-	_, err = e.confirmWith("The objects are kept for 15 minutes. ", "restore", []string{"topic " + name}, false, false)
-	return plan.Partitions, err
+	var last restore.Report
+	for _, t := range topics {
+		report, err := e.topicRestoreRequest(c, t.req, restore.CancelTopic)
+		if err != nil {
+			failures = errors.Join(failures, err)
+			continue
+		}
+
+		if !report.Released {
+			e.say("cancelled the restore of topic %s", t.Name)
+		}
+		last = report
+	}
+
+	switch {
+	case last.StillPaused:
+		e.say("the purges stay paused for the restore of another topic; to resume them, run %q", resumePurges)
+	case last.Released:
+		e.say("the purges of deleted records have resumed, except for the objects that a running restore needs")
+	default:
+		e.sayPause(last.PausedUntilMs)
+	}
+	return failures
+}
+
+// sayPause takes 0 if no broker has reported a pause.
+func (e *env) sayPause(untilMs int64) {
+	if untilMs != 0 {
+		e.say("the purges of deleted records are paused until %s at least; once you need to restore nothing more, %q resumes them",
+			secondsText(untilMs), resumePurges)
+	}
 }
 
 // startsLater reports whether a partition lacks the first records of its plan. Both lists are in the order of the partitions.

@@ -9,18 +9,21 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 )
 
-// The prompts outlast the delete delay. The objects stay until the answer, or until the hold has expired.
+// The prompts outlast the delete delay. The objects stay until the answer, or until an hour after the last request.
 func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 	isolated(t, func(t *testing.T) {
-		f := start(t, "sluice.durability=strict", "sluice.remote.url=file://"+t.TempDir(), "sluice.remote.owner.interval.ms=2000",
-			"sluice.remote.delete.delay.ms=8000", "sluice.remote.upload.interval.ms=2000", "log.retention.check.interval.ms=2000")
+		isolate.Extend(time.Hour)
+		f := start(t, "sluice.durability=strict", "sluice.remote.url=file://"+t.TempDir(), "sluice.remote.owner.interval.ms=20000",
+			"sluice.remote.delete.delay.ms=80000", "sluice.remote.upload.interval.ms=20000", "log.retention.check.interval.ms=20000")
 		f.asked = true
 		awaitOutput := func(pattern, line string) []string {
 			t.Helper()
 			want := regexp.MustCompile(pattern)
-			for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
+			for end := time.Now().Add(5 * time.Minute); ; time.Sleep(5 * time.Second) {
 				r := f.run("", words(line)...)
 				if found := want.FindStringSubmatch(r.out); found != nil {
 					return found
@@ -48,9 +51,8 @@ func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 				return asking.wait(), asking.errOut.String()
 			}
 		}
-		awaitLoss := func(topic string) { awaitOutput(`not restored: .*offsets 0 to 2`, lines[topic]+" --dry-run") }
 
-		deletedID := awaitOutput(`(?m)^\d+ +\S+ +(\S+) `, "topic restore deleted --dry-run")[1]
+		f.ok("", words("topic restore --cancel")...)
 		f.ok("", words("topic delete deleted --yes")...)
 		f.ok("", words("topic trim trimmed late declined --to end --yes")...)
 		answers := map[string]func(string) (int, string){}
@@ -60,13 +62,8 @@ func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 		if code, said := answers["declined"]("no"); code != exitFailed {
 			t.Errorf("no: exit code %d: %s", code, said)
 		}
-		if r := f.run("no\n", words(lines["trimmed"])...); r.code != exitFailed { // It must leave the hold of the first command.
-			t.Errorf("no to a second command: exit code %d: %s", r.code, r.errOut)
-		}
-		awaitLoss("declined")
 
-		time.Sleep(time.Minute)
-		f.failsWith("remote prune --yes --topic-id="+deletedID, exitConflict, "a restore is running")
+		time.Sleep(5 * time.Minute)
 		for _, topic := range []string{"deleted", "trimmed"} {
 			if code, said := answers[topic]("yes"); code != 0 {
 				t.Fatalf("%s: exit code %d: %s", topic, code, said)
@@ -76,8 +73,14 @@ func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 			}
 		}
 
-		time.Sleep(14 * time.Minute)
-		awaitLoss("late")
+		ended := time.Now()
+		time.Sleep(59 * time.Minute)
+		until, err := time.Parse(time.RFC3339, awaitOutput(`stay in the bucket until ([-\d]+T[:\d]+Z)`, "cluster health")[1])
+		if err != nil || until.Sub(ended.Add(time.Hour)).Abs() > 20*time.Second {
+			t.Errorf("health names %v (%v), want an hour after %v", until, err, ended)
+		}
+
+		time.Sleep(5 * time.Minute)
 		if code, said := answers["late"]("yes"); code != exitFailed || !strings.Contains(said, "without some records of the confirmed plan") {
 			t.Errorf("a late answer: exit code %d: %s", code, said)
 		}

@@ -75,6 +75,7 @@ func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Posit
 			tiered = append(tiered, t.Topic)
 		}
 	}
+	e.warnOfUnuploaded(c, plan, tiered)
 	switch {
 	case o.dryRun:
 		e.say("nothing was changed (--dry-run)")

@@ -83,6 +83,7 @@ func (p *page) searchPartitionObjects(ctx context.Context, partition int32) erro
 	if compacted.WithinMs >= 0 {
 		compacted.Note = "a backup can restore it until its object is deleted, which waits for sluice.remote.delete.delay.ms"
 	}
+	compacted = p.afterPause(compacted)
 	if p.settings.Tiering.CopyDisabled {
 		compacted = needsAction(partition, inBucket, "uploads are paused; set remote.log.copy.disable=false")
 		compacted.NeedsTombstone = true
@@ -165,6 +166,20 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 	return nil
 }
 
+// afterPause adds the pause of the purges to a finding that waits for the deletion of an object.
+func (p *page) afterPause(f ask.Finding) ask.Finding {
+	if f.NeedsAction || !backup.Paused(p.env.Controller.Image()) {
+		return f
+	}
+	if f.WithinMs >= 0 {
+		f.WithinMs += backup.PauseFor.Milliseconds()
+	}
+
+	const paused = "purges are paused until an hour after the last restore request, or until sluice topic restore --cancel"
+	f.Note = strings.TrimSuffix(paused+"; "+f.Note, "; ")
+	return f
+}
+
 // purgeTime is how long the objects of a deleted topic stay in a running cluster, also if its controller changes.
 func (p *page) purgeTime() time.Duration {
 	settings := p.env.Config.Broker().Remote
@@ -182,9 +197,9 @@ func (p *page) searchOwnerlessObject(ctx context.Context, o object, owner string
 	}
 	like := needsAction(0, "object of an unknown topic", remedy)
 	if goesSoon {
-		like = ask.Finding{
+		like = p.afterPause(ask.Finding{
 			Place: "object of a deleted topic", WithinMs: p.purgeTime().Milliseconds(), Note: "wait, or " + remedy,
-		}
+		})
 	}
 
 	s := scan{page: p, like: like, foreign: true}

@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -39,11 +40,14 @@ const (
 	DeletedRecords         // by a trim or a setting, so the topic keeps its name
 )
 
+// maxNamed is how many topics the command of Advice names. An HTTP header carries it.
+const maxNamed = 20
+
 // Advice returns the command that undoes a deletion which begins at some time, and its deadline.
 func (w UndoWindow) Advice(began time.Time, topics []string, mistake Mistake) string {
-	command, each := "sluice topic restore "+topics[0], ""
-	if len(topics) > 1 {
-		command, each = "sluice topic restore TOPIC", " for each"
+	command, all := "sluice topic restore "+strings.Join(topics, " "), ""
+	if len(topics) > maxNamed {
+		command, all = "sluice topic restore TOPIC...", " with all of them"
 	}
 
 	known := w.Delay != 0 && w.LastBackupMs != 0
@@ -55,15 +59,15 @@ func (w UndoWindow) Advice(began time.Time, topics []string, mistake Mistake) st
 	case !known:
 		command += " --dry-run"
 	case len(topics) > 1:
-		command += " --as TOPIC-restored"
+		command += " --suffix=-restored"
 	default:
 		command += fmt.Sprintf(" --as %.240s-restored", topics[0])
 	}
 
 	if !known {
-		return fmt.Sprintf("run %q%s within sluice.remote.delete.delay.ms (15 minutes by default)", command, each)
+		return fmt.Sprintf("run %q%s within sluice.remote.delete.delay.ms (15 minutes by default)", command, all)
 	}
-	return fmt.Sprintf("run %q%s before %s", command, each, began.Add(w.Delay).UTC().Format(time.RFC3339))
+	return fmt.Sprintf("run %q%s before %s", command, all, began.Add(w.Delay).UTC().Format(time.RFC3339))
 }
 
 // BackupTime has milliseconds, so that --backup with that time selects the same backup.

@@ -174,7 +174,7 @@ func (l *logs) original(ctx context.Context, o origin) (*kgo.Record, error) {
 		return nil, err
 	}
 	same := o.topicID == "" || o.topicID == t.id.String()
-	if !same { // a mirror keeps offsets, but not topic ids
+	if !same { // a mirror or a restore keeps offsets, but not topic ids
 		stored, _, err := l.writable(ctx, o.topic)
 		if err != nil {
 			return nil, err
@@ -182,8 +182,8 @@ func (l *logs) original(ctx context.Context, o origin) (*kgo.Record, error) {
 		same = mirrors.HasSourceRecord(l.limits[stored].sourceIDs, o.topicID, o.partition, o.offset)
 	}
 	if _, ok := t.leaders[o.partition]; !ok || !same {
-		return nil, fmt.Errorf("%w: the dead letter has no copy, and topic %s was deleted and created again; if it was mirrored, "+
-			"redrive needs DescribeConfigs on it and a promotion that copied the record", ErrUnrecoverable, o.topic)
+		return nil, fmt.Errorf("%w: the dead letter has no copy, and topic %s was deleted and created again; if it was mirrored or restored, "+
+			"redrive needs DescribeConfigs on it and a promotion or restore that copied the record", ErrUnrecoverable, o.topic)
 	}
 	i := slices.IndexFunc(l.windows, func(w window) bool {
 		return w.topic == o.topic && w.partition == o.partition && w.from <= o.offset && o.offset < w.next

@@ -64,7 +64,7 @@ func (r *run) checkOrigin(ctx context.Context, from origin) error {
 		if err != nil || t.id.String() == from.topicID {
 			return err
 		}
-		cause = "that topic was deleted and created again"
+		cause = "that topic was deleted and created again, or restored"
 	}
 	unnamed := from.topic
 	if slices.Contains(r.Origins, from.topic) {

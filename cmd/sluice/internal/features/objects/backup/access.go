@@ -95,6 +95,10 @@ func authorizeCluster(authorizer *authz.Authorizer, actor audit.Actor) error {
 // Write in any case.
 func authorizeTopicRequest(authorizer *authz.Authorizer, actor audit.Actor, req *restore.Request) error {
 	p := permissions{authorizer: authorizer, actor: actor, denial: authorizeCluster(authorizer, actor), named: true}
+	if endsPause(req) {
+		return p.denial
+	}
+
 	for _, name := range []string{req.Topic, cmp.Or(req.As, req.Topic)} {
 		if req.Action == restore.PlanTopic || req.Action == restore.StartTopic || req.Action == restore.HoldTopic {
 			p.need(acl.Write, acl.Topic(name))

@@ -5,11 +5,13 @@
 //	                    takes the steps of a restore    restorer.go, stage.go, cancel.go
 //	                    plans a restore                 plan.go, scan.go, resolve.go, removal.go, positions.go
 //	                    undoes later deletions          earlier.go, join.go, patch.go
-//	                    restores one topic              topic_restorer.go, topic_plan.go, topic_copy.go, topic_positions.go
+//	                    restores one topic              topic_restorer.go, topic_plan.go, topic_copy.go, topic_positions.go, topic_losses.go
+//	                    ends the pause of purges        topic_pause.go
 //	group coordinator   reads and writes positions      groups.go
 //	every broker        seeds its replicas              seeder.go, topic_seeders.go
 //	                    reads the aged backup           aged.go
-//	any broker          serves the request              request.go, access.go, list.go, topic_request.go, topic_choice.go
+//	any broker          serves the request              request.go, access.go, list.go
+//	                    serves it for one topic         topic_request.go, topic_choice.go, topic_readers.go, topic_cancel.go
 //
 // The metadata holds the state of a restore, so a new controller continues it and the client may disconnect.
 //
@@ -45,9 +47,11 @@
 //	    topic it recreates no group.
 //	R19 Each attempt to copy a topic first commits a version, and names its manifests by that. Whatever an earlier attempt
 //	    still writes is garbage to the topic's first leader.
-//	R20 A hold keeps the backups, a live topic's objects and those of all deleted topics until its restore starts. So the
-//	    planning and the operator's confirmation may outlast the delete delay.
+//	R20 An authorized request to restore a topic first pauses the deletion of all objects and backups. The pause lasts until
+//	    an hour after the last request or restore, unless a client ends it. Only sluice remote prune passes it.
+//	R21 The restore of a topic under another name starts only after ACLs have closed that name to every login that may not
+//	    read the old one.
 //
-// A broker runs one loop each for the controller's work, the restores of topics, their holds and the aged backup, and a few
+// A broker runs one loop each for the controller's work, the restores of topics, the pause and the aged backup, and a few
 // tasks while it seeds. The simulator writes backups, but runs no restore.
 package backup

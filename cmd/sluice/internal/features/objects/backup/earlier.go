@@ -138,6 +138,7 @@ func (s *stored) manifestsSince(p bucket.Partition, stated bucket.Name) []bucket
 // time, so they need no consent.
 func (p *planner) noteDeleted(found contents) {
 	newest := p.stated()
+	startedEmpty := p.ofTopic && p.old.FeatureLevel() >= feature.Level9 // Such a backup omits a partition that starts at 0 without an upload.
 	for _, topic := range p.topics {
 		id := p.old.Topic(topic.Name).ID
 		for n, seed := range topic.Seeds {
@@ -151,7 +152,7 @@ func (p *planner) noteDeleted(found contents) {
 
 			var gone []string
 			switch {
-			case stated && u.first() < seed.Start:
+			case (stated || startedEmpty) && u.first() < seed.Start:
 				gone = append(gone, offsetRange(u.first(), seed.Start))
 			case s.pointer.State == bucket.Off && u.first() < u.end && newest[at].lacking(s) == "":
 				gone = append(gone, offsetRange(u.first(), u.end))

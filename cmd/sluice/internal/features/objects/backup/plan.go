@@ -367,7 +367,7 @@ func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, erro
 		p.notes.change("partitions whose manifest is rebuilt from their objects, which may have deleted records", tp.String())
 	}
 	if s.split {
-		p.notes.lose("committed transactions that may be only partly uploaded, and are aborted in these partitions", tp.String())
+		p.notes.lose("committed transactions that may be only partly uploaded, and are aborted in these partitions", p.splitSubject(tp, s))
 	}
 	if seed.Reused = s.reused(p.epoch); s.pointer.State == bucket.Stale {
 		p.notes.lose("the records since the backup of a compacted partition became stale", tp.String())

@@ -46,6 +46,7 @@ func (s *stored) overrules(m *bucket.Manifest) bool {
 // use makes the partition continue from a manifest. A rebuilt one has no name.
 func (s *stored) use(m *bucket.Manifest, crc uint32) {
 	s.used = m
+	s.crossing = m.Crossing
 	s.pointer, s.logStart, s.writtenMs, s.epochs = m.Pointer(crc), m.LogStart, m.WrittenMs, m.Epochs
 	s.missing, s.split, s.rebuilt = s.holes(m), m.HasSplit(), m.Name == bucket.Name{}
 	if m.State != bucket.Off && (s.rebuilt || m.Name != s.newest || s.split && m.State == bucket.Tiered) {

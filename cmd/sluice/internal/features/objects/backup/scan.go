@@ -47,6 +47,7 @@ type stored struct {
 	missing        int // objects that the listing lacks
 	epochs         []bucket.Epoch
 	split, rebuilt bool
+	crossing       []bucket.Crossing
 	// used is that manifest, only while the partition is being resolved.
 	used *bucket.Manifest
 	// replacement is that manifest, if the restore has to write a new one from it.

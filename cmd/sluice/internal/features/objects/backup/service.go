@@ -69,7 +69,7 @@ type Service struct {
 	planningTopic chan struct{}
 	topicRestorer topicRestorer
 	topicSeeders  topicSeeders
-	holdExpiry    holdExpiry
+	pauseTimer    pauseTimer
 
 	// Only step uses these.
 	writer   *writer
@@ -93,8 +93,8 @@ func New(o Options) *Service {
 	s.topicSeeders = topicSeeders{s: s, byID: make(map[kafkaproto.TopicID]*seeder)}
 	s.topicRestorer = topicRestorer{s: s, jobs: make(map[kafkaproto.TopicID]*topicJob)}
 	s.topicRestorer.wake = o.Tasks.Loop(s.topicRestorer.step)
-	s.holdExpiry.s = s
-	s.holdExpiry.wake = o.Tasks.Loop(s.holdExpiry.step)
+	s.pauseTimer.s = s
+	s.pauseTimer.wake = o.Tasks.Loop(s.pauseTimer.step)
 	return s
 }
 
@@ -138,7 +138,7 @@ func (s *Service) imageChanged(old, img *meta.Image) {
 	s.seeder.start(img)
 	s.topicSeeders.start(img)
 	s.topicRestorer.imageChanged(old, img)
-	s.holdExpiry.imageChanged(img)
+	s.pauseTimer.imageChanged(img)
 	s.released.imageChanged(old, img)
 	if seen := s.sighting.Load(); seen == nil || seen.backup != img.LastBackup() {
 		s.sighting.Store(&sighting{backup: img.LastBackup(), at: s.o.Clock.Steady()})

@@ -14,6 +14,8 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -23,6 +25,8 @@ type topicWish struct {
 	topic, name string // in the backup and afterwards
 	acceptLoss  bool
 	noPositions bool
+	// withLetters is true if the client also restores the dead-letter topics.
+	withLetters bool
 }
 
 // topicPlan is a plan with one topic, which has its name of the backup.
@@ -33,6 +37,8 @@ type topicPlan struct {
 	found map[int32]*stored
 	// queues are the groups whose settings come back.
 	queues []string
+	// letters are their dead-letter topics that the cluster lacks.
+	letters []string
 	// withheld are the groups that have left the live topic since the backup.
 	withheld []string
 }
@@ -77,10 +83,15 @@ func (s *Service) newTopicPlan(ctx context.Context, img *meta.Image, wish topicW
 	live := s.collectGroups(ctx, img)
 	p.withheld = src.withholdPositions(img, live, t.ID, wish.noPositions)
 	p.reportedDefaults, _ = live.defaults.merge(s.o.Config.Static(), img)
-	return p, p.complete(found)
+
+	var leaders progressByID
+	if img.TopicByID(t.ID) != nil {
+		leaders = s.exchangeProgress(ctx, img, nil)
+	}
+	return p, p.complete(found, leaders)
 }
 
-func (p *topicPlan) complete(found contents) error {
+func (p *topicPlan) complete(found contents, leaders progressByID) error {
 	p.keepPolicy()
 	if err := p.addTopic(p.was, p.found); err != nil {
 		return err
@@ -92,9 +103,10 @@ func (p *topicPlan) complete(found contents) error {
 	}
 
 	p.noteDeleted(found)
+	p.noteTails(leaders)
 	p.addViews()
+	p.addSourceIDs()
 	if p.target.TopicByID(p.was.ID) == nil {
-		p.notes.lose("the records, if any, that followed the last upload", p.wish.topic)
 		p.addQueues()
 	}
 	if p.wish.name != p.wish.topic {
@@ -142,10 +154,43 @@ func (p *topicPlan) addQueues() {
 
 		p.queues = append(p.queues, id)
 		p.notes.change("groups that get their settings back", fmt.Sprintf("%.260q", id))
-		if letters := p.old.GroupConfig(id)[config.DeadLetterTopicKey]; letters != "" && p.target.Topic(letters) == nil {
+		if p.wish.name != p.wish.topic {
+			p.notes.change("queues whose workers must name the new topic, and their group with -g", fmt.Sprintf("%.260q", id))
+		}
+
+		letters := p.old.GroupConfig(id)[config.DeadLetterTopicKey]
+		if letters == "" || p.target.Topic(letters) != nil || p.target.TopicRestore(letters) != nil {
+			continue
+		}
+		p.letters = append(p.letters, letters)
+		if !p.wish.withLetters {
 			p.notes.lose("dead-letter topics, which need a restore of their own", letters)
 		}
 	}
+}
+
+// addSourceIDs lets redrive find the records of dead letters that name the old id of the topic, or of one of its views.
+func (p *topicPlan) addSourceIDs() {
+	var ends []int64
+	for _, seed := range p.topics[0].Seeds {
+		ends = append(ends, int64(seed.End))
+	}
+
+	list := p.was.Config[mirrors.SourceIDsKey]
+	for _, t := range append(slices.Clone(p.views), p.was) {
+		list = mirrors.AddSourceID(list, t.ID.String(), ends)
+	}
+	p.topics[0].Settings[mirrors.SourceIDsKey] = list
+}
+
+// report describes the plan to a client.
+func (p *topicPlan) report(choices []restore.Choice) restore.Report {
+	report := restore.Report{Status: p.status, Choices: choices, DeadLetters: sorted(p.letters)}
+	report.Partitions = partitionsOf(&meta.RestoredTopic{Name: p.wish.name, Seeds: p.topics[0].Seeds})
+	for _, g := range p.plan.groups {
+		report.Groups = append(report.Groups, g.id)
+	}
+	return report
 }
 
 // origins are those of meta.TopicRestore.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -17,31 +18,54 @@ import (
 
 // handleTopic serves the requests for the restore of one topic.
 func (s *Service) handleTopic(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request) (report restore.Report, err error) {
+	if err = img.FeatureLevel().Require(feature.Level12, "Restoring a topic"); err != nil {
+		return report, err
+	}
+	if endsPause(req) {
+		return s.withdraw(ctx, img.RestoreHolds())
+	}
 	name := cmp.Or(req.As, req.Topic)
-	err = cmp.Or(authorizeCluster(s.o.Authorizer, actor), img.FeatureLevel().Require(feature.Level12, "Restoring a topic"),
-		meta.CheckTopicName(req.Topic), meta.CheckTopicName(name))
-	if err != nil {
+	if err = cmp.Or(meta.CheckTopicName(req.Topic), meta.CheckTopicName(name)); err != nil {
 		return report, err
 	}
 
+	switch req.Action {
+	case restore.CancelTopic:
+		return s.cancelTopic(ctx, img, req)
+	case restore.ReleaseTopic:
+		return s.withdraw(ctx, holdsOf(img, req))
+	case restore.DescribeTopic:
+		return s.serveTopic(ctx, img, actor, req)
+	}
+
+	if img.TopicRestore(name) == nil { // Following another user's restore needs no Create.
+		can := permissions{authorizer: s.o.Authorizer, actor: actor}
+		can.needCreate(req.Topic)
+		if can.denial != nil {
+			return report, can.denial
+		}
+	}
+
+	// The pause precedes all that can fail. A plan or a start is of use without it.
+	untilMs, err := s.pause(ctx, req.Topic)
+	if req.Action != restore.HoldTopic {
+		report, err = s.serveTopic(ctx, img, actor, req)
+	}
+	report.PausedUntilMs = untilMs
+	return report, err
+}
+
+func endsPause(req *restore.Request) bool {
+	return req.Action == restore.CancelTopic && req.Topic == "" && req.As == ""
+}
+
+// serveTopic describes, joins, repeats or begins a restore.
+func (s *Service) serveTopic(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request) (report restore.Report, err error) {
+	name := cmp.Or(req.As, req.Topic)
 	r := img.TopicRestore(name)
 	started := r != nil && r.Origins[0] == req.Topic && (req.TopicID == "" || req.TopicID == r.ID.String())
 	follows := req.Action == restore.DescribeTopic || req.TopicID != ""
-	_, held := img.RestoreHolds()[name]
 	switch {
-	case req.Action == restore.ReleaseTopic || (req.Action == restore.CancelTopic && r == nil && held):
-		return report, s.releaseHold(ctx, name, req.Hold)
-	case req.Action == restore.HoldTopic && r != nil: // The request that follows joins that restore, or is refused.
-		return report, nil
-	case req.Action == restore.HoldTopic:
-		if err = s.holdTopic(ctx, actor, req.Topic, name); err == nil && !held {
-			report.Hold = s.o.Controller.Image().RestoreHolds()[name]
-		}
-		return report, err
-	case req.Action == restore.CancelTopic && r != nil && name != req.Topic && r.Origins[0] != req.Topic:
-		return report, blockedf("the restore that creates topic %s is not one of topic %s", name, req.Topic)
-	case req.Action == restore.CancelTopic:
-		return report, s.cancelTopic(ctx, r, name)
 	case follows && !started:
 		return report, kafkaproto.Faultf(kerr.ResourceNotFound, "this restore of topic %s was cancelled, or the topic deleted", name)
 	case req.Action == restore.DescribeTopic || (follows && r.Stage == restore.Done):
@@ -53,11 +77,7 @@ func (s *Service) handleTopic(ctx context.Context, img *meta.Image, actor audit.
 	case s.disowned():
 		return report, blockedf("this cluster does not own the prefix; see sluice remote status")
 	}
-	return s.beginTopic(ctx, img, actor, req)
-}
 
-// beginTopic makes a plan, and starts it if the request says so.
-func (s *Service) beginTopic(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request) (report restore.Report, err error) {
 	select {
 	case s.planningTopic <- struct{}{}:
 		defer func() { <-s.planningTopic }()
@@ -65,21 +85,37 @@ func (s *Service) beginTopic(ctx context.Context, img *meta.Image, actor audit.A
 		return report, ctx.Err()
 	}
 
-	wish := topicWish{topic: req.Topic, name: cmp.Or(req.As, req.Topic), acceptLoss: req.AcceptLoss, noPositions: req.NoPositions}
 	can := permissions{authorizer: s.o.Authorizer, actor: actor}
-	can.needCreate(wish.topic) // before the choices, which describe the topic
+	can.needCreate(req.Topic) // before the choices, which describe the topic
 	if can.denial != nil {
 		return report, can.denial
 	}
 
-	var choices []restore.Choice
-	wish.sequence, choices, err = s.chooseForTopic(ctx, img, req)
-	exists := len(choices) > 0 && req.As == "" && img.Topic(wish.topic) != nil // An earlier topic of that name may have been deleted.
+	from, err := s.chooseForTopic(ctx, img, req)
 	switch {
 	case err != nil:
 		return report, err
+	case !started || !s.repeats(ctx, img, r, req, from):
+		return s.beginTopic(ctx, img, actor, req, from)
+	}
+
+	report = s.topicReport(img, r)
+	if req.Action == restore.PlanTopic && req.As == "" {
+		report.Choices = from.choices
+	}
+	return report, nil
+}
+
+// beginTopic makes a plan, and starts it if the request says so.
+func (s *Service) beginTopic(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request, from selection) (report restore.Report, err error) {
+	wish := topicWish{sequence: from.sequence, topic: req.Topic, name: cmp.Or(req.As, req.Topic), acceptLoss: req.AcceptLoss}
+	wish.noPositions = req.NoPositions
+	wish.withLetters = req.WithDeadLetters && req.Action == restore.PlanTopic
+
+	exists := len(from.choices) > 0 && req.As == "" && img.Topic(wish.topic) != nil // An earlier topic of that name may have been deleted.
+	switch {
 	case (wish.sequence == 0 || exists) && req.Action == restore.PlanTopic:
-		return restore.Report{Choices: choices}, nil
+		return restore.Report{Choices: from.choices}, nil
 	case wish.sequence == 0:
 		return report, blockedf("topic %s was not deleted; pass --as NEW, and --backup with a choice from --dry-run", wish.topic)
 	}
@@ -94,18 +130,32 @@ func (s *Service) beginTopic(ctx context.Context, img *meta.Image, actor audit.A
 	if err := p.authorize(s.o.Authorizer, actor); err != nil {
 		return report, err
 	}
-	if req.Action == restore.PlanTopic {
-		return restore.Report{Status: p.status, Partitions: partitionsOf(&meta.RestoredTopic{Name: wish.name, Seeds: p.topics[0].Seeds}), Choices: choices}, nil
+	if err := s.noteNamesakes(ctx, p, from); err != nil {
+		return report, err
 	}
 
+	closing := s.planReaders(p)
+	if req.Action == restore.PlanTopic {
+		return p.report(from.choices), nil
+	}
+	return s.startTopic(ctx, p, closing)
+}
+
+// startTopic creates the ACLs first, so that the topic never exists without them.
+func (s *Service) startTopic(ctx context.Context, p *topicPlan, closing []acl.Binding) (report restore.Report, err error) {
 	next := meta.TopicRestore{Source: p.was.ID}
-	next.TopicRestoreState = meta.TopicRestoreState{Version: 1, Status: p.status, Name: wish.name, Origins: p.origins(), AcceptLoss: wish.acceptLoss}
+	next.TopicRestoreState = meta.TopicRestoreState{Version: 1, Status: p.status, Name: p.wish.name, Origins: p.origins(), AcceptLoss: p.wish.acceptLoss}
 	next.Stage = restore.Loading
-	next.NoPositions = wish.noPositions
+	next.NoPositions = p.wish.noPositions
 	if next.ID, err = kafkaproto.NewTopicID(s.o.Random); err != nil {
 		return report, err
 	}
-	return s.topicReport(img, &next), s.submitChange(ctx, meta.ChangeTopicRestore{Next: next})
+
+	report = s.topicReport(p.target, &next)
+	if report.CreatedACLs, err = s.createACLs(ctx, closing); err != nil {
+		return report, err
+	}
+	return report, s.submitChange(ctx, meta.ChangeTopicRestore{Next: next})
 }
 
 // checkFree fails unless a restore can create a topic with this name.
@@ -123,18 +173,9 @@ func checkFree(img *meta.Image, name string) error {
 	return blockedf("topic %s exists, or is being restored; %s", name, advice)
 }
 
-// selectsBackupOf reports whether a request asks for the backup of a running restore.
-func (s *Service) selectsBackupOf(ctx context.Context, img *meta.Image, r *meta.TopicRestore, req *restore.Request) (bool, error) {
-	byDefault := req.Backup == 0 && req.TimeMs == 0
-	if byDefault && img.TopicByID(r.Source) != nil { // The default is a backup of a deleted topic.
-		return false, nil
-	}
-
-	sequence, choices, err := s.chooseForTopic(ctx, img, req)
-	if chosen, _ := beforeDeletion(choices); byDefault && chosen.Offsets == 0 { // A long restore outlasts its backup's place in the choices.
-		return true, err
-	}
-	return sequence == r.Backup.Sequence, err
+// sameOptions reports whether a request has the options of a restore. It may add the consent to a loss.
+func sameOptions(r *meta.TopicRestore, req *restore.Request) bool {
+	return req.NoPositions == r.NoPositions && (req.AcceptLoss || !r.AcceptLoss)
 }
 
 // optionsOf returns the flags that select a restore.
@@ -152,11 +193,11 @@ func optionsOf(r *meta.TopicRestore) string {
 // rejoinTopic serves a repeated request, which may add only the consent to a loss.
 // A start clears the problem, which the controller reports again if it persists.
 func (s *Service) rejoinTopic(ctx context.Context, img *meta.Image, r *meta.TopicRestore, req *restore.Request) (restore.Report, error) {
-	same, err := s.selectsBackupOf(ctx, img, r, req)
+	from, err := s.chooseForTopic(ctx, img, req)
 	if err != nil {
 		return restore.Report{}, err
 	}
-	if !same || req.NoPositions != r.NoPositions || (r.AcceptLoss && !req.AcceptLoss) {
+	if !from.isOf(img, r) || !sameOptions(r, req) {
 		return restore.Report{}, blockedf("topic %s is being restored with other options; pass exactly %q to follow that, or another name with --as",
 			r.Name, optionsOf(r))
 	}
@@ -169,17 +210,6 @@ func (s *Service) rejoinTopic(ctx context.Context, img *meta.Image, r *meta.Topi
 	next.Problem, next.Blocked = "", false
 	next.AcceptLoss = r.AcceptLoss || req.AcceptLoss
 	return s.topicReport(img, &next), s.submitChange(ctx, meta.ChangeTopicRestore{Next: next})
-}
-
-// cancelTopic needs no broker to be up, because the id of the topic is never used again.
-func (s *Service) cancelTopic(ctx context.Context, r *meta.TopicRestore, name string) error {
-	switch {
-	case r == nil:
-		return kafkaproto.Faultf(kerr.ResourceNotFound, "no restore is creating topic %s; if it has another name, pass that with --as", name)
-	case r.Stage == restore.Done:
-		return blockedf("the restore has finished, and cannot be cancelled; sluice topic delete %s removes its topic", name)
-	}
-	return s.submitChange(ctx, meta.ChangeTopicRestore{Next: *r, Cancel: true})
 }
 
 func (s *Service) topicReport(img *meta.Image, r *meta.TopicRestore) restore.Report {

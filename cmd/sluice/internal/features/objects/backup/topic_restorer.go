@@ -179,7 +179,8 @@ func (j *topicJob) load(ctx context.Context) (progress string, err error) {
 	change := meta.ChangeTopicRestore{Next: j.state, Settings: p.topics[0].Settings}
 	change.Next.Status = p.status
 	change.Next.Stage = restore.Seeding
-	change.Next.Lost = slices.Concat(p.losses.lines(), p.notes.lost.lines())
+	change.Next.Lost = slices.Concat(p.losses.lines(), p.notes.lost.lines(), notesOfStart(j.state.Lost))
+	change.Next.Changed = slices.Concat(p.status.Changed, notesOfStart(j.state.Changed))
 	if change.Records, err = p.records(); err != nil {
 		return "", err
 	}
@@ -235,6 +236,9 @@ func (j *topicJob) seed(ctx context.Context) (progress string, err error) {
 	}
 	if err := checkMajority(t, seeded); err != nil {
 		return "waiting for brokers", err
+	}
+	if _, err := j.s.pause(ctx, j.state.Origins[0]); err != nil { // The topic can be deleted again before a backup has it.
+		return "pausing the purges", err
 	}
 
 	next := j.state

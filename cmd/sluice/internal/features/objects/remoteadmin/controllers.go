@@ -36,7 +36,7 @@ func (s *Service) attachment() attachment {
 	a := attachment{URL: s.Config.Broker().Remote.URL}
 	if s.Enabled() {
 		status := s.Ownership.Status()
-		a.State, a.Problem, a.Active = status.State, status.Problem, s.activeProblems()
+		a.State, a.Problem, a.Active = status.State, status.Problem, append(s.activeProblems(), s.Backups.PauseProblems()...)
 	}
 	return a
 }

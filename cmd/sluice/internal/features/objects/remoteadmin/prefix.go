@@ -160,7 +160,7 @@ func (s *Service) pruneTopic(ctx context.Context, req *remotestorage.Request) (v
 	}
 
 	for _, key := range doomed {
-		if img := s.Controller.Image(); img.Restoring() || img.KeptForRestore(id) {
+		if img := s.Controller.Image(); img.Restoring() || img.RestoreUsing(id) != nil {
 			return v, errRestoring
 		}
 		if err := s.Gate.Pass(key, gate.Command("sluice remote prune"), func() error { return s.Uploader.Store().Delete(ctx, key) }); err != nil {
@@ -193,7 +193,7 @@ func (s *Service) checkUnused(ctx context.Context, img *meta.Image, id kafkaprot
 	switch {
 	case img.TopicByID(id) != nil:
 		return kafkaproto.Faultf(kerr.PolicyViolation, "topic %s has this id; sluice topic delete deletes it with its objects", img.TopicByID(id).Name)
-	case img.Restoring() || img.KeptForRestore(id):
+	case img.Restoring() || img.RestoreUsing(id) != nil:
 		return errRestoring
 	case state == ownership.Foreign:
 		return kafkaproto.Faultf(kerr.PolicyViolation, "this cluster does not own the prefix; see sluice remote status")

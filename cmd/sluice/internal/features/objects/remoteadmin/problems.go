@@ -22,7 +22,9 @@ const (
 )
 
 // Problems implements host.Part.
-func (s *Service) Problems() []host.Problem { return append(s.ownProblems(), *s.controllers.Load()...) }
+func (s *Service) Problems() []host.Problem {
+	return slices.Concat(s.ownProblems(), s.Backups.PauseProblems(), *s.controllers.Load())
+}
 
 // ownProblems returns the problems that need no other node.
 func (s *Service) ownProblems() (all []host.Problem) {
@@ -113,6 +115,9 @@ func onlyIf(condition bool, text string) string {
 func onWire(all []host.Problem) (converted []remotestorage.Problem) {
 	for _, p := range all {
 		if p.Kind == "remote_upload_failing" { // the partitions of the response have the failure
+			continue
+		}
+		if p.Kind == "purges_paused" { // clients take every problem of the response for an error
 			continue
 		}
 		text := p.Text + "; " + p.Remedy

@@ -7,32 +7,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
-	"github.com/sluicelog/sluice/kafkaproto/ask"
-	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
-// sendHold sends what `topic restore` sends before its prompt, or after a declined one.
-func (r *rig) sendHold(action restore.Action, topic, name string) {
-	r.T.Helper()
-	client := r.Connect(kgo.MaxVersions(ask.Versions()))
-	defer client.Close()
-
-	resp, err := client.Broker(r.number(r.controller())).Request(r.T.Context(), &restore.Request{Action: action, Topic: topic, As: name})
-	r.Must(err)
-	r.Must(kerr.ErrorForCode(resp.(*restore.Response).ErrorCode))
-}
-
-func TestRestoreHoldOutlastsFailoversAndAKill(t *testing.T) {
+func TestPauseOfPurgesOutlastsFailoversAndAKill(t *testing.T) {
 	t.Run("combined nodes", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			r := start(t, 3, shortDelay, tieredByDefault)
-			r.holdThroughKills(r.Brokers)
+			r.pauseThroughKills(r.Brokers)
 		})
 	})
 
@@ -45,13 +29,13 @@ func TestRestoreHoldOutlastsFailoversAndAKill(t *testing.T) {
 			site.Of(t, slices.Concat(controllers, brokers)...).Start()
 
 			r := &rig{site.Of(t, brokers...), dir}
-			r.holdThroughKills(controllers)
+			r.pauseThroughKills(controllers)
 		})
 	})
 }
 
-// holdThroughKills restores a deleted topic long after its deadline. Each voter fails in between, and then all nodes.
-func (r *rig) holdThroughKills(voters []*cluster.Broker) {
+// pauseThroughKills restores a deleted topic long after its deadline. Each voter fails in between, and then all nodes.
+func (r *rig) pauseThroughKills(voters []*cluster.Broker) {
 	r.Healthy()
 	r.Sluice("topic create orders unwanted -p 1 -r 3")
 	r.Produce("orders", 0, 10)
@@ -60,7 +44,7 @@ func (r *rig) holdThroughKills(voters []*cluster.Broker) {
 	want, unwanted := r.records("orders"), r.partition("unwanted").Topic
 
 	r.Sluice("topic delete orders unwanted --yes")
-	r.sendHold(restore.HoldTopic, "orders", "orders")
+	r.Expect(0, "paused until", "topic restore orders --dry-run")
 
 	for _, voter := range voters {
 		voter.Kill()
@@ -82,27 +66,29 @@ func (r *rig) holdThroughKills(voters []*cluster.Broker) {
 	if got := r.records("orders"); !slices.Equal(got, want) || len(got) != 10 {
 		r.T.Errorf("the restored topic has %q, want %q", got, want)
 	}
-	r.awaitPurged(unwanted) // The restore has ended the hold.
+	r.Sluice("topic restore unwanted --dry-run")
+
+	cleared := r.Problem("purges_paused")
+	r.Expect(0, "stay paused for the restore of another topic", "topic restore unwanted --cancel")
+	r.Expect(0, "have resumed", resumePurges)
+	cleared()
+	r.awaitPurged(unwanted)
 }
 
-func TestEraseCheckFailsDuringARestoreHold(t *testing.T) {
+func TestEraseCheckNamesThePause(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := start(t, 1, shortDelay, tieredByDefault, "log.cleaner.backoff.ms=500", "sluice.wal.max.bytes=0")
-		for _, topic := range []string{"held", "free"} {
-			r.Sluice("topic create " + topic + " -p 1" + quickErasure + "1000")
-			r.Sluice("produce -K : "+topic, "ada:secret", "bob:stays")
-		}
-		r.awaitBackedUp(map[string]int64{"held-0": 2, "free-0": 2})
+		r.Sluice("topic create people -p 1" + quickErasure + "1000")
+		r.Sluice("produce -K : people", "ada:secret", "bob:stays")
+		r.awaitBackedUp(map[string]int64{"people-0": 2})
 
-		r.sendHold(restore.HoldTopic, "held", "copy")
-		r.Sluice("topic erase --yes held ada")
-		r.Sluice("topic erase --yes free ada")
-		r.Await("no value of 1 key", "topic erase free ada --check")
+		r.Expect(3, "paused until", "topic restore other --yes")
+		r.Sluice("topic erase --yes people ada")
 		time.Sleep(30 * time.Second)
-		r.Expect(1, `ada +0 `, "topic erase held ada --check")
+		r.Expect(1, `ada +0 +bucket .*purges are paused .* `+resumePurges, "topic erase people ada --check")
 
-		r.sendHold(restore.ReleaseTopic, "held", "copy")
-		r.Await("no value of 1 key", "topic erase held ada --check")
+		r.Expect(0, "have resumed", "topic restore other --cancel")
+		r.Await("no value of 1 key", "topic erase people ada --check")
 		if files := r.filesWith("secret"); len(files) > 0 {
 			t.Errorf("the value is still in %v", files)
 		}

@@ -1,0 +1,79 @@
+package authz
+
+import (
+	"net/netip"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+const originalName, copyName = "pay", "pay-restored"
+
+func drawTopicACL(t *rapid.T) acl.Binding {
+	b := acl.Binding{
+		Type:       acl.TypeTopic,
+		Pattern:    rapid.SampledFrom([]acl.Pattern{acl.Literal, acl.Prefixed}).Draw(t, "pattern"),
+		Name:       rapid.SampledFrom([]string{originalName, copyName, "pay-", acl.Wildcard}).Draw(t, "name"),
+		Principal:  rapid.SampledFrom([]string{"User:ada", "User:root", "Group:staff", "Group:admins", acl.Everyone}).Draw(t, "principal"),
+		Host:       rapid.SampledFrom([]string{acl.Wildcard, acl.Wildcard, "10.0.0.1", "10.0.0.0/24", "10.0.0.0/8"}).Draw(t, "host"),
+		Operation:  rapid.SampledFrom([]acl.Operation{acl.Read, acl.All, acl.Describe}).Draw(t, "operation"),
+		Permission: rapid.SampledFrom([]acl.Permission{acl.Allow, acl.Allow, acl.Deny}).Draw(t, "permission"),
+	}
+	if b.Name == acl.Wildcard {
+		b.Pattern = acl.Literal
+	}
+	return b
+}
+
+func logins(t *testing.T) (all []audit.Actor) {
+	for _, user := range []string{"User:ada", "User:root", "User:other"} {
+		for _, names := range [][]string{nil, {"staff"}, {"admins"}} {
+			groups, err := acl.NewGroups(names...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, addr := range []string{"10.0.0.1", "10.0.0.2", "10.1.0.1", "192.0.2.1"} {
+				all = append(all, audit.Actor{Principal: acl.NewPrincipal(user).WithGroups(groups), Addr: netip.MustParseAddr(addr)})
+			}
+		}
+	}
+	return all
+}
+
+// No login reads only the copy, and none gains an operation. ACLs that apply to both names need no closing.
+func TestClosingACLs(t *testing.T) {
+	actors := logins(t)
+	rapid.Check(t, func(t *rapid.T) {
+		before, shared := new(acl.Set), true
+		for _, b := range rapid.SliceOfN(rapid.Custom(drawTopicACL), 0, 6).Draw(t, "ACLs") {
+			before = before.With(b)
+			shared = shared && (b.Name == acl.Wildcard || (b.Name == originalName && b.Pattern == acl.Prefixed))
+		}
+		settings := config.Authorization{Enabled: true, SuperUsers: []string{"User:root", "Group:admins"}, AllowIfNoACL: rapid.Bool().Draw(t, "open")}
+		old := New(settings, func() *acl.Set { return before }, nil)
+
+		after := before
+		for _, b := range old.ClosingACLs(originalName, copyName) {
+			after = after.With(b)
+		}
+		if shared && after != before {
+			t.Fatalf("both names have the same ACLs, but the copy gets %v", old.ClosingACLs(originalName, copyName))
+		}
+
+		closed := New(settings, func() *acl.Set { return after }, nil)
+		for _, actor := range actors {
+			if closed.Permits(actor, acl.Read, acl.Topic(copyName)) && !old.Permits(actor, acl.Read, acl.Topic(originalName)) {
+				t.Fatalf("%+v reads only the copy, with %v", actor, after.All())
+			}
+			for _, op := range acl.TypeTopic.Operations() {
+				if closed.Permits(actor, op, acl.Topic(copyName)) && !old.Permits(actor, op, acl.Topic(copyName)) {
+					t.Fatalf("%+v gains %s, with %v", actor, op, after.All())
+				}
+			}
+		}
+	})
+}

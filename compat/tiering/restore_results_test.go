@@ -1,0 +1,144 @@
+//go:build synctests
+
+package tiering
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+// The first topic is older than any backup that the delete delay alone would keep in the choices.
+func TestTopicRestoreListsOtherTopicsOfTheName(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, shortDelay, tieredByDefault)
+		r.Produce("orders", 0, 20)
+		r.awaitPlan(map[string]int64{"orders-0": 20})
+		r.Sluice("topic delete orders --yes")
+		r.Sluice("topic create orders")
+		r.Expect(4, "topic orders is empty, so if a producer or consumer has recreated it", "topic restore orders --yes")
+		time.Sleep(30 * time.Second)
+
+		r.Produce("orders", 100, 103)
+		r.awaitPlan(map[string]int64{"orders-0": 3})
+		_, printed := r.mistake("topic delete orders --yes")
+
+		first := regexp.MustCompile(`not restored: other deleted topics of this name.* \(20 offsets, --backup (\d+)\)`)
+		r.Expect(0, first.String(), "topic restore orders --dry-run --backup "+printed)
+		backup := first.FindStringSubmatch(r.Expect(0, first.String(), "topic restore orders --yes"))[1]
+		r.Holds("orders", 100, 103)
+		r.Sluice("topic restore orders --yes --as first --backup " + backup)
+		r.Holds("first", 0, 20)
+	})
+}
+
+func TestRestoredTopicThatIsDeletedAgainComesBack(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, "sluice.remote.upload.interval.ms=3000", shortDelay, tieredByDefault)
+		r.Produce("orders", 0, 10)
+		r.awaitPlan(map[string]int64{"orders-0": 10})
+		r.Sluice("config set broker sluice.remote.delete.delay.ms=61000")
+		r.Sluice("config set broker sluice.remote.upload.interval.ms=20000")
+		r.Sluice("topic delete orders --yes")
+		time.Sleep(12 * time.Second)
+
+		r.Sluice("topic restore orders --yes")
+		_, printed := r.mistake("topic delete orders --yes")
+		time.Sleep(2 * time.Minute)
+		r.Expect(0, "not restored: a later topic of this name", "topic restore orders --yes --backup "+printed)
+		r.Holds("orders", 0, 10)
+	})
+}
+
+// Uploads are paused, so the last records of each topic are not in the bucket.
+func TestTopicRestoreListsWhatWasNotUploaded(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		r.Sluice("topic create trimmed split -p 1")
+		r.Produce("trimmed", 0, 10)
+		committed, write := r.begin("split", "committed")
+		write("0")
+		_, writeOpen := r.begin("split", "open")
+		writeOpen("1")
+		write("2")
+		r.Must(committed.EndTransaction(t.Context(), kgo.TryCommit))
+		r.awaitBackedUp(map[string]int64{"trimmed-0": 10, "split-0": 1})
+
+		r.Sluice("topic alter trimmed -c remote.log.copy.disable=true")
+		r.Produce("trimmed", 10, 20)
+		r.Expect(0, "includes 5 records that the bucket does not have", "topic trim trimmed --to 15 --dry-run")
+		_, before := r.mistake("topic trim trimmed --to 15 --yes")
+		out := r.Sluice("topic restore trimmed split --suffix=.copy --yes --backup " + before)
+		for _, want := range []string{
+			`deleted before their upload: trimmed-0 \(offsets 10 to 14\)`, `only the live topic has: trimmed-0 \(offsets 15 to 19\)`,
+			`aborted in these partitions: split-0 \(producer \d+ in offsets 0 to 0\)`,
+		} {
+			if !regexp.MustCompile("not restored: .*" + want).MatchString(out) {
+				t.Errorf("the output lacks %s:\n%s", want, out)
+			}
+		}
+
+		r.Expect(3, `(?s)restored topic trimmed.copy .*topic missing: `, "topic restore missing trimmed --suffix=.copy --yes --backup "+before)
+		r.Sluice("topic trim trimmed.copy --to 1 --yes")
+		r.Expect(4, "exists, and was restored", "topic restore trimmed --suffix=.copy --yes --backup "+before)
+	})
+}
+
+func TestCopyHasNoMoreReadersThanItsOriginal(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		issuer := site.NewIssuer(t)
+		r := start(t, 1, append(issuer.Settings(), keepObjects, tieredByDefault, withAuthorizer, "super.users=User:admin",
+			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER")...)
+		r.Site = r.As(issuer, "admin")
+		r.Sluice("acl create --principal alice --principal bob --operation read --topic *")
+		r.Sluice("acl create --principal bob --operation all --deny --topic payroll")
+		r.Sluice("acl create --principal carol --operation read --topic payroll- --prefixed")
+		r.Produce("payroll", 0, 3)
+		r.awaitBackedUp(map[string]int64{"payroll-0": 3})
+		_, before := r.mistake("topic trim payroll --to end --yes")
+
+		const closed = `changed: ACLs that close the new topic .*Deny Read for "User:bob" from "\*", Deny Read for "User:carol"`
+		line := "topic restore payroll --as payroll-restored --backup " + before
+		r.Expect(0, closed, line+" --dry-run")
+		if acls := r.Sluice("acl list"); strings.Contains(acls, "payroll-restored") {
+			t.Errorf("the dry run has created ACLs:\n%s", acls)
+		}
+		r.Expect(0, closed, line+" --yes")
+
+		r.As(issuer, "alice").Holds("payroll-restored", 0, 3)
+		for _, user := range []string{"bob", "carol"} {
+			r.As(issuer, user).Expect(5, "", "consume -e payroll-restored")
+		}
+		r.Sluice("acl delete --principal carol --topic payroll-restored --yes")
+		r.As(issuer, "carol").Holds("payroll-restored", 0, 3)
+	})
+}
+
+// The last dead letter names an offset that the restore has lost, and that another record has by now.
+func TestRedriveFindsRecordsAfterARestore(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		r.Sluice("topic create events -p 1")
+		r.Sluice("topic create dlq.events -p 1 -c errors.deadletterqueue.group.enable=true")
+		r.Sluice("config set group workers errors.deadletterqueue.topic.name=dlq.events share.auto.offset.reset=earliest")
+		r.Produce("events", 0, 3)
+		r.awaitBackedUp(map[string]int64{"events-0": 3})
+		r.Sluice("topic alter events -c remote.log.copy.disable=true")
+		r.Produce("events", 3, 4)
+		r.Sluice("consume events --share -g workers --ack reject -n 4")
+		r.awaitUploadedTo("dlq.events", 4)
+
+		r.Sluice("topic delete events --yes")
+		r.Sluice("topic restore events --yes")
+		r.Sluice("produce events", "other")
+		r.Expect(3, "deleted and created again", "redrive dlq.events")
+		r.Sluice("redrive dlq.events --skip-missing")
+		r.Expect(0, "^0\n1\n2\nother\n0\n1\n2\n$", "consume events -e -q --read-committed")
+	})
+}
