@@ -77,11 +77,11 @@ func (w *world) restoreCopies() {
 		kept := w.parse(w.Try("consume -e -J --read-committed " + t.name))
 		w.do("topic alter " + name + " -c " + config.ProtectionKey + "=false")
 		w.deleteTopic(name)
+		w.do("topic restore --cancel")
 
 		w.requireCopy(t, report, copied, kept)
 		found += len(copied)
 	}
-	w.do("topic restore --cancel")
 	if found == 0 && slices.ContainsFunc(w.topics, func(t topic) bool { return tiered(t.settings) }) {
 		w.T.Error("the copies have no record")
 	}
