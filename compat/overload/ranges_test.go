@@ -135,14 +135,14 @@ func startPoint(t *testing.T, p point) pointRig {
 	}
 	s.Sluice(fmt.Sprintf("topic create bulk -p %d -r 3 -c min.insync.replicas=%d", p.partitions, p.minISR))
 	s.Sluice(fmt.Sprintf("topic create orders -p 3 -r 3 -c min.insync.replicas=%d", ordersMinISR))
+	s.Sluice("topic create history -p 1 -r 3")
+	time.Sleep(2 * time.Second) // Every broker learns of the first elections.
+
+	r.limit(p.volume, p.link)
 	if p.replays > 0 {
-		s.Sluice("topic create history -p 1 -r 3")
 		history := overload.Load{Clients: 1, Acks: -1, BatchBytes: 256 << 10, RecordBytes: 15 << 10, Bytes: historyBytes}
 		s.Must(history.Run(t.Context(), s.Seeds(), "history"))
 	}
-
-	time.Sleep(2 * time.Second) // Every broker learns of the first elections.
-	r.limit(p.volume, p.link)
 	return r
 }
 
