@@ -100,9 +100,11 @@ type Node struct {
 	phase        atomic.Pointer[phase] // nil while clients are served
 	// offsetsLoaded is set once the partitions with the groups were loaded.
 	offsetsLoaded atomic.Bool
-	// caughtUp is set once the replicas here had what they missed, or too long a time is over.
+	// caughtUp is set once the replicas here had what they missed.
 	caughtUp atomic.Bool
 	served   time.Time // since when clients are served
+	// lacksRecords keeps a broker that has not caught up unready after catchUpWithin.
+	lacksRecords atomic.Bool
 
 	stop     sync.Once
 	stopErr  error

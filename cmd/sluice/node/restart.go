@@ -27,8 +27,8 @@ var methodWithout = host.Method[kafkaproto.NodeID, standing]{
 const (
 	// askWithin bounds the wait for other brokers' answers: who probes waits a second.
 	askWithin = 500 * time.Millisecond
-	// catchUpWithin is how long after its start a broker is not ready because its replicas are behind. It is
-	// ready then, with a note: others may wait for it to be so before they start.
+	// catchUpWithin is how long after its start a broker is not ready because of partitions that no running broker can
+	// supply. It is ready then, with a note: others may wait for it to be so before they start.
 	catchUpWithin = 5 * time.Minute
 )
 
@@ -119,6 +119,7 @@ type standing struct {
 	Rehearsing bool `json:"rehearsing,omitempty"`
 
 	leaderless some  // of those with a replica on it
+	stranded   bool  // it has lost a leaderless partition, of which another broker has an intact replica
 	silent     []int // brokers that live and did not answer
 }
 
@@ -219,6 +220,7 @@ func (n *Node) unled(img *meta.Image, node kafkaproto.NodeID, s *standing) {
 				s.Always.add(name)
 			} else if n.broker.View(t, int32(i)).Leader < 0 {
 				s.leaderless.add(name)
+				s.stranded = s.stranded || lostOnlyHere(part, node, n.parts.Peers.Alive)
 			}
 		}
 	}
@@ -239,7 +241,7 @@ func (n *Node) membershipChecks(behind func() string) []admin.Check {
 	if !n.caughtUp.Load() {
 		if behind := behind(); behind == "" {
 			n.caughtUp.Store(true)
-		} else if clock.System.Now().Sub(n.served) < catchUpWithin {
+		} else if n.lacksRecords.Load() || clock.System.Now().Sub(n.served) < catchUpWithin {
 			replicas.Problem = behind
 		} else {
 			replicas.Note = behind
@@ -250,7 +252,9 @@ func (n *Node) membershipChecks(behind func() string) []admin.Check {
 
 // behind says what the replicas here lack since the start; "" when it is nothing.
 func (n *Node) behind() string {
-	s, _ := n.without(context.Background(), n.controller.NodeID())
+	s, others := n.without(context.Background(), n.controller.NodeID())
+	n.noteLack(s, others)
+
 	switch {
 	case s.Behind.N > 0:
 		return "catching up: " + s.Behind.String()
