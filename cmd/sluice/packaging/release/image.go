@@ -159,8 +159,12 @@ func (img image) archive(b build, dir string) ([]byte, error) {
 	}
 	tag := img.name + ":" + b.version
 	index := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: assembled, Descriptor: v1.Descriptor{
-		Platform:    &v1.Platform{OS: b.platform.os, Architecture: b.platform.arch},
-		Annotations: map[string]string{"org.opencontainers.image.ref.name": tag},
+		Platform: &v1.Platform{OS: b.platform.os, Architecture: b.platform.arch},
+		Annotations: map[string]string{
+			"org.opencontainers.image.ref.name": tag,
+			// containerd stores this name as it stands, while the kubelet and Docker look up the complete one.
+			"io.containerd.image.name": "docker.io/library/" + tag,
+		},
 	}})
 	if _, err := layout.Write(dir, index); err != nil {
 		return nil, err
