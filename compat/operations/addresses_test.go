@@ -2,6 +2,7 @@ package operations
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -52,5 +53,50 @@ func TestEveryAddressChanges(t *testing.T) {
 				b.Kill()
 			}
 		}
+	})
+}
+
+// TestCopyLeavesItsOriginalAlone restores all data directories at other addresses, while a broker of the original is down.
+func TestCopyLeavesItsOriginalAlone(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		options := cluster.Options{Overrides: []string{"broker.session.timeout.ms=3000"}}
+		original, copied := site.New(t, 3, options), site.New(t, 3, options)
+		isWhole := func(s *site.Site) {
+			t.Helper()
+			s.Healthy()
+			status := s.Sluice("cluster status")
+			for _, b := range s.Brokers {
+				if !strings.Contains(status, b.Address()) {
+					t.Fatalf("the broker at %s is missing from its cluster:\n%s", b.Address(), status)
+				}
+			}
+		}
+
+		original.Start()
+		original.Sluice("topic create t -p 1 -r 3")
+		original.Produce("t", 0, 100)
+		original.Healthy()
+		original.Stop(1, 2, 3)
+		for n := 1; n <= 3; n++ {
+			original.Must(os.CopyFS(copied.Path(n), os.DirFS(original.Path(n))))
+		}
+		original.Start(1, 2, 3)
+		original.Healthy()
+		original.Stop(3)
+		time.Sleep(5 * time.Second) // Its session expires.
+
+		// The copy's metadata keeps the original address of broker 2 until that one starts.
+		for _, brokers := range [][]int{{1, 3}, {1, 2, 3}} {
+			copied.Start(brokers...)
+			copied.Holds("t", 0, 100)
+			copied.Stop(brokers...)
+		}
+		copied.Start(1, 2, 3)
+		copied.Produce("t", 100, 200)
+		isWhole(copied)
+
+		original.Start(3)
+		isWhole(original)
+		original.Holds("t", 0, 100)
 	})
 }

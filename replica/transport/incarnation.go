@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
@@ -36,6 +37,13 @@ func (t *TCP) admitIncarnationLocked(h *hello) refusal {
 		}
 	}
 	return refusedNothing
+}
+
+// DialledBy reports whether a process with this incarnation has connected as the node.
+func (t *TCP) DialledBy(node kafkaproto.NodeID, incarnation uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Contains(t.mu.seen[node], incarnation)
 }
 
 // Incarnation returns the number that this node now presents. Its heartbeats must carry the same.

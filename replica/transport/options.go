@@ -33,6 +33,8 @@ type Options struct {
 	Sharing Sharing
 	// Seeds are the addresses at which to look for a peer that is unreachable at its registered address.
 	Seeds []string
+	// Avoid, if set, reports whether an address must not be dialled. It is called without locks held.
+	Avoid func(addr string) bool
 
 	// Secret is what all nodes share, at least 16 bytes.
 	Secret []byte

@@ -62,6 +62,10 @@ func (e mismatchError) Unwrap() error { return e.error }
 // After any other failure the node may be restarting with new settings, so the next call begins with the preferred one.
 func (t *TCP) connect(ctx context.Context, at *target, r role, to kafkaproto.NodeID) (net.Conn, welcome, error) {
 	addr := at.addr
+	if t.opt.Avoid != nil && t.opt.Avoid(addr) {
+		return nil, welcome{}, fmt.Errorf("%s is an address from before this node moved", addr)
+	}
+
 	all, last := t.opt.credentials(), t.secrets.of(addr)
 	var failures error
 	for n := range all {

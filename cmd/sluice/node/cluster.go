@@ -42,6 +42,7 @@ type cluster struct {
 	inviter     *task.Group
 	membership  quorum.Membership
 	ended       endedPeers
+	addresses   addressFile
 	member      atomic.Pointer[member.Member]
 	controller  atomic.Pointer[quorum.Controller]
 	// byPrincipal is true if this node's current settings admit peers by the principals of their certificates.
@@ -80,6 +81,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 		return err
 	}
 	defer lock.Close()
+	c.addresses.open(fsys, n.o.Dir, n.o.Logger, c.peer, c.seeds)
 	c.founding, err = quorum.NewFounding(quorum.FoundOptions{
 		FS: fsys, Dir: n.o.Dir, Static: n.o.Static, Seeds: c.seeds, Transport: c.tcp, Clock: n.o.Machine.clock(),
 		Logger: n.o.Logger, Peer: c.peer, Rack: cfg.Rack, Endpoints: n.endpoints(), Incarnation: c.incarnation,
@@ -92,6 +94,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	if c.membership, err = c.founding.Run(ctx); err != nil {
 		return fmt.Errorf("find the cluster: %w", err)
 	}
+	c.addresses.joined(c.membership)
 	if as := foundedAs(c.membership, c.seeds); as != "" && cfg.Peer.Advertised == "" && !slices.Contains(c.seeds, c.peer) {
 		c.peer = as
 	}
@@ -123,6 +126,7 @@ func (n *Node) awaitRegistration(ctx context.Context) error {
 	invite(quorum.InviteEvery)
 	select {
 	case <-n.controller.Enrolled():
+		n.cluster.noteAddresses()
 		return nil
 	case <-n.controller.Failed():
 		return n.controller.Err()

@@ -79,7 +79,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 // peerOptions loads the credentials of the peer listener and chooses its address.
 func (n *Node) peerOptions(p *config.Peer, c *cluster) (o transport.Options, l config.Listener, err error) {
 	o = transport.Options{Node: transport.NoNode, Incarnation: c.incarnation, Clock: n.o.Machine.clock(), Network: n.o.Machine.Network,
-		Logger: n.o.Logger.With("component", "transport"), Member: c.admits, Seeds: c.seeds}
+		Logger: n.o.Logger.With("component", "transport"), Member: c.admits, Seeds: c.seeds, Avoid: c.addresses.avoids}
 	if err = n.securePeers(&o, p, c); err != nil {
 		return o, l, err
 	}

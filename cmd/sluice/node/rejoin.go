@@ -67,6 +67,8 @@ func (r *failureRelay) release() {
 
 // invite calls the brokers that are down, so that one that returns with an empty disk finds this cluster.
 func (c *cluster) invite(context.Context) time.Duration {
+	c.noteAddresses()
+
 	ctl := c.controller.Load()
 	for _, n := range ctl.Image().Nodes() {
 		if n.ID == ctl.NodeID() || n.Peer == "" || c.member.Load().Up(n.ID) {
