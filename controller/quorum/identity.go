@@ -67,9 +67,18 @@ func readIdentity(fsys vfs.FS, dir string) (*Identity, error) {
 	}
 	id, err := parseIdentity(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, unreadableIdentity(name, err)
 	}
 	return id, nil
+}
+
+// unreadableIdentity adds the remedy if meta.properties or quorum.json is corrupt.
+func unreadableIdentity(name string, err error) error {
+	if !kafkaproto.IsCorrupt(err) {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return fmt.Errorf("%s: %w; restore this file from a backup of this broker, or, if other brokers have its replicas, move the "+
+		"data directory away and start with an empty one (see `sluice docs operate/recover`)", name, err)
 }
 
 func parseIdentity(data []byte) (*Identity, error) {

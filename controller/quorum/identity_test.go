@@ -198,3 +198,15 @@ func FuzzIdentity(f *testing.F) {
 		}
 	})
 }
+
+func TestCorruptPropertiesNameTheRemedy(t *testing.T) {
+	w := newWorld(t)
+	_ = w.open().Close()
+	if err := vfs.WriteFileAtomic(w.fs, "data/meta.properties", []byte("garbage\n")); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := w.tryOpen(); !kafkaproto.IsCorrupt(err) || !strings.Contains(err.Error(), "start with an empty one") {
+		t.Errorf("got %v", err)
+	}
+}

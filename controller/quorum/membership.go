@@ -102,7 +102,7 @@ func readMembership(fsys vfs.FS, dir string) (*membershipForm, error) {
 	}
 	f, err := parseMembership(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, unreadableIdentity(name, err)
 	}
 	return f, nil
 }
