@@ -223,17 +223,27 @@ func TestRecoveryRestoresCluster(t *testing.T) {
 			s.Produce("t", 100*n, 100*n+100)
 		}
 		var surveys []string
+		var all string
 		for i, restore := range restores {
 			s.Brokers[i].Kill()
 			restore()
 			survey, err := s.run("", "recover", s.Path(i+1), "--survey")
 			s.Must(err)
+			all += survey
 			surveys = append(surveys, filepath.Join(t.TempDir(), "survey.json"))
 			s.Must(os.WriteFile(surveys[i], []byte(survey), 0o600))
 		}
 		s.recoverFails("brokers [3] may have a better copy", s.Path(1), surveys[1], "--restored")
-		for n := 1; n <= 3; n++ {
+		s.recoverFails("standard input has no survey", s.Path(1), "-", "--restored")
+		for n := 1; n <= 2; n++ {
 			s.recover("t-0 3 0-299 any from 300", s.Path(n), surveys[n%3], surveys[(n+1)%3], "--restored")
+		}
+		if _, err := s.run(all+"{", "recover", s.Path(3), "-", "--restored", "--yes"); !strings.Contains(fmt.Sprint(err), "survey 4 of") {
+			t.Errorf("a truncated survey gives %v", err)
+		}
+		plan, err := s.run(all, "recover", s.Path(3), "-", "--restored", "--yes")
+		if !strings.Contains(plan, "any from 300") {
+			t.Fatalf("with the surveys on standard input: %v\n%s", err, plan)
 		}
 		s.Start(1, 2, 3)
 		s.Produce("t", 300, 310)

@@ -52,7 +52,8 @@ then run the command on each machine with the surveys of the others. See "sluice
   sluice recover /var/lib/sluice --adopt orders
   sluice recover /var/lib/sluice --properties server.properties
   sluice recover /var/lib/sluice --survey > broker1.json
-  sluice recover /var/lib/sluice broker2.json broker3.json --restored`,
+  sluice recover /var/lib/sluice broker2.json broker3.json --restored
+  cat broker*.json | sluice recover /var/lib/sluice - --lost 4,5 --yes`,
 		Args: e.minArgs(1, "a data directory"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			err := r.run(args)
@@ -85,10 +86,13 @@ func (r *recovery) run(args []string) error {
 	if r.survey && (len(args) > 1 || r.restored || len(r.lost)+len(r.adopt)+len(r.rewind) > 0) {
 		return usagef("--survey takes one data directory, and none of --lost, --restored, --adopt and --rewind")
 	}
-	for _, name := range args {
+	for _, name := range r.paths(args) {
 		if err := r.load(filepath.Clean(name)); err != nil {
 			return err
 		}
+	}
+	if err := r.loadInput(args); err != nil {
+		return err
 	}
 	if err := r.checkPaths(); err != nil {
 		return err
