@@ -19,7 +19,7 @@ import (
 // kubernetesCommand holds the steps that the Helm chart runs, because the image has no shell and no kubectl.
 func (e *env) kubernetesCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "kubernetes", Short: "Steps of the Helm chart", Hidden: true, Args: cobra.ArbitraryArgs, RunE: e.noun}
-	cmd.AddCommand(e.rackCommand(), e.checkScaleCommand(), e.rollCommand())
+	cmd.AddCommand(e.rackCommand(), e.checkScaleCommand(), e.checkConfigCommand(), e.rollCommand())
 	return cmd
 }
 
@@ -49,7 +49,8 @@ func (e *env) rackCommand() *cobra.Command {
 }
 
 func (e *env) rollCommand() *cobra.Command {
-	return &cobra.Command{
+	var stopped []string
+	cmd := &cobra.Command{
 		Use:     "roll RELEASE STATEFULSET...",
 		Short:   "Restart outdated pods one at a time, each when that is safe",
 		Example: "  sluice kubernetes roll sluice sluice",
@@ -59,23 +60,38 @@ func (e *env) rollCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for last := ""; ; {
-				step, err := kube.Release{Client: api, Name: args[0]}.Roll(e.ctx, args[1:])
-				switch {
-				case err != nil:
-					return err
-				case step == "":
-					e.say("all pods are current and ready")
-					return nil
-				case step != last:
-					last = step
-					e.say("%s", step)
-				}
-				if !pause(e.ctx, time.Second) {
-					return e.ctx.Err()
-				}
-			}
+			return e.roll(&kube.Roll{Release: kube.Release{Client: api, Name: args[0]}, Sets: args[1:], Stopped: stopped})
 		},
+	}
+	cmd.Flags().StringSliceVar(&stopped, "stopped", nil, "pods that must run without their brokers; no others are restarted then")
+	return cmd
+}
+
+func (e *env) roll(r *kube.Roll) error {
+	for last := ""; ; {
+		step, err := r.Step(e.ctx)
+		switch {
+		case kube.IsDenied(err) && last != "": // The chart's Job does not retry after this status.
+			return failf(exitDenied, "this Job has lost its permissions, which Helm removes at its timeout; upgrade again to continue "+
+				"(%w); the last step was: %s", err, last)
+		case kube.IsDenied(err):
+			return failf(exitDenied, "%w", err)
+		case err != nil:
+			return err
+		case step == "" && len(r.Stopped) > 0:
+			e.say("the pods of stoppedNodes run without their brokers; no other pod is updated until that value is empty")
+			return nil
+		case step == "":
+			e.say("all pods are current and ready")
+			return nil
+		case step != last:
+			last = step
+			e.say("%s", step)
+		}
+
+		if !pause(e.ctx, time.Second) {
+			return e.ctx.Err()
+		}
 	}
 }
 

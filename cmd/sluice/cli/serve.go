@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kube"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/controller/config"
@@ -30,6 +31,9 @@ that runs in a terminal without TLS.`,
   KAFKA_NUM_PARTITIONS=3 sluice serve --override listeners=PLAINTEXT://127.0.0.1:19092`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) (err error) {
+			if kube.IsStopped(e.getenv) {
+				return e.idleInPod(args)
+			}
 			if len(seeds) > 0 {
 				overrides = append(overrides, "sluice.seeds="+strings.Join(seeds, ","))
 			}

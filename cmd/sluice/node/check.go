@@ -78,6 +78,14 @@ func check(settings *config.Resolver, dir string) ([]config.Warning, error) {
 	return append(warnings, logged.warnings...), errors.Join(append(errs, logged.errs...)...)
 }
 
+// loggedError is an error that Start logs before it continues.
+type loggedError string
+
+func (e loggedError) Error() string { return string(e) }
+
+// StartContinues marks the error for callers of Check.
+func (loggedError) StartContinues() {}
+
 // warningCollector is a slog.Handler that keeps the warnings and errors that Start would log. It is not safe for concurrent use.
 type warningCollector struct {
 	warnings []config.Warning
@@ -97,7 +105,7 @@ func (c *warningCollector) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	if r.Level >= slog.LevelError {
-		c.errs = append(c.errs, errors.New(text))
+		c.errs = append(c.errs, loggedError(text))
 	} else {
 		c.warnings = append(c.warnings, config.Warning{Text: text})
 	}

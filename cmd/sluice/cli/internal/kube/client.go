@@ -66,6 +66,11 @@ func hasStatus(err error, code int) bool {
 	return ok && e.code == code
 }
 
+// IsDenied reports whether the API server has rejected the service account, or a request of it.
+func IsDenied(err error) bool {
+	return hasStatus(err, http.StatusUnauthorized) || hasStatus(err, http.StatusForbidden)
+}
+
 // call sends body, if any, and decodes the response into result, if any.
 func (c *Client) call(ctx context.Context, method, path string, body []byte, result any) error {
 	token, err := os.ReadFile(filepath.Join(accountDir, "token")) // The kubelet replaces it before it expires.

@@ -1,7 +1,7 @@
 // Package kube holds the steps of the Helm chart that need the Kubernetes API: it reads a node's zone, and restarts
-// outdated pods only while that takes no partition offline.
+// outdated pods only while that takes no partition offline. It also keeps a pod running without its broker.
 //
 // It uses four REST calls with the pod's service account, which does not justify linking client-go.
 //
-// Goroutines: none beyond those of the HTTP client.
+// Goroutines: none beyond those of the HTTP client, and of the server in Idle.
 package kube

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -18,6 +19,8 @@ type verdict struct {
 	obstacle string
 	// replaceable means that the obstacle lies in its own configuration.
 	replaceable bool
+	// stopped means that the pod runs without its broker.
+	stopped bool
 }
 
 // decision is the next step of a rolling restart. The zero value means that it is complete.
@@ -60,7 +63,7 @@ func decide(sets []statefulSet, askBroker func(pod) verdict) decision {
 				unready = append(unready, p)
 			}
 			if !p.running() {
-				missing = p.Metadata.Name + " is not running"
+				missing = p.explain("is not running")
 			}
 		}
 	}
@@ -76,7 +79,9 @@ func decide(sets []statefulSet, askBroker func(pod) verdict) decision {
 		}
 	}
 	if len(unready) > 0 {
-		missing = unready[0].Metadata.Name + " is not ready"
+		// A pod that fails is the likely reason why the others are not ready.
+		failing := slices.IndexFunc(unready, func(p pod) bool { return p.trouble() != "" })
+		missing = unready[max(failing, 0)].explain("is not ready")
 	}
 	if reason := cmp.Or(missing, unsettled); reason != "" || len(outdated) == 0 {
 		return decision{waitFor: reason}
@@ -88,18 +93,34 @@ func decide(sets []statefulSet, askBroker func(pod) verdict) decision {
 	return decision{replace: &next}
 }
 
-// Roll does one step of replacing the outdated pods of some StatefulSets, and describes it. The caller repeats it until
-// it returns "", which means that all pods are current and ready.
-func (r Release) Roll(ctx context.Context, names []string) (string, error) {
+// Roll replaces the outdated pods of some StatefulSets.
+type Roll struct {
+	Release
+	Sets []string
+	// Stopped names the pods that must run without their brokers.
+	Stopped []string
+
+	deleted []string // the pods that it has replaced
+}
+
+// Step does one step, and describes it. The caller repeats it until it returns "", which means that all pods are current
+// and ready, or that those of Stopped are stopped.
+func (r *Roll) Step(ctx context.Context) (string, error) {
 	var sets []statefulSet
-	for _, name := range names {
+	for _, name := range r.Sets {
 		s, err := r.load(ctx, name)
 		if err != nil {
 			return retryUnlessPermanent(err)
 		}
 		sets = append(sets, s)
 	}
-	d := decide(sets, func(p pod) verdict { return askBroker(ctx, p) })
+
+	ask := func(p pod) verdict { return askBroker(ctx, p) }
+	d := r.decideStops(sets, ask)
+	if d == (decision{}) && len(r.Stopped) == 0 {
+		d = decide(sets, ask)
+	}
+
 	switch {
 	case d.waitFor != "":
 		return "waiting: " + d.waitFor, nil
@@ -109,20 +130,22 @@ func (r Release) Roll(ctx context.Context, names []string) (string, error) {
 	if err := r.replace(ctx, *d.replace); err != nil && !hasStatus(err, http.StatusNotFound) {
 		return retryUnlessPermanent(fmt.Errorf("restart %s: %w", d.replace.Metadata.Name, err))
 	}
+	r.deleted = append(r.deleted, d.replace.Metadata.Name)
 	return "restarting " + d.replace.Metadata.Name, nil
 }
 
 func retryUnlessPermanent(err error) (string, error) {
-	if hasStatus(err, http.StatusUnauthorized) || hasStatus(err, http.StatusForbidden) || hasStatus(err, http.StatusNotFound) {
+	if IsDenied(err) || hasStatus(err, http.StatusNotFound) {
 		return "", err
 	}
 	return "waiting: " + err.Error(), nil
 }
 
-// replace evicts a ready pod, so that the disruption budget orders it with node drains. The budget could block any other pod.
-func (r Release) replace(ctx context.Context, p pod) error {
+// replace evicts a ready pod, so that the disruption budget orders it with node drains. The budget could block any other pod,
+// and one that the operator wants stopped.
+func (r *Roll) replace(ctx context.Context, p pod) error {
 	path, options := r.podsPath()+"/"+p.Metadata.Name, fmt.Sprintf(`{"preconditions":{"uid":%q}}`, p.Metadata.UID)
-	if !p.ready() {
+	if !p.ready() || slices.Contains(r.Stopped, p.Metadata.Name) {
 		return r.call(ctx, http.MethodDelete, path, []byte(options), nil)
 	}
 	const eviction = `{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":%q},"deleteOptions":%s}`
@@ -155,6 +178,8 @@ func askBroker(ctx context.Context, p pod) verdict {
 	switch {
 	case resp.StatusCode == http.StatusOK:
 		return verdict{}
+	case resp.StatusCode == http.StatusServiceUnavailable && strings.HasPrefix(string(body), stoppedText):
+		return verdict{idle: true, stopped: true, obstacle: "it is stopped"}
 	case resp.StatusCode == http.StatusServiceUnavailable && strings.HasPrefix(string(body), "this broker is not serving"):
 		return verdict{idle: true, obstacle: "it is starting or stopping"}
 	case json.Unmarshal(body, &answer) == nil && len(answer.Reasons) > 0:

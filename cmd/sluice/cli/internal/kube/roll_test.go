@@ -41,7 +41,7 @@ func TestDecide(t *testing.T) {
 			container.State.Running = &struct{}{}
 			switch words[1] {
 			case "ready":
-				p.Status.Conditions = []condition{{"Ready", "True"}}
+				p.Status.Conditions = []condition{{Type: "Ready", Status: "True"}}
 				s.Status.AvailableReplicas++
 			case "down":
 				container.State.Running = nil
@@ -50,7 +50,8 @@ func TestDecide(t *testing.T) {
 			}
 			p.Status.ContainerStatuses = []containerStatus{container}
 			verdicts[p.Metadata.Name] = map[string]verdict{
-				"unsafe": {obstacle: "no"}, "idle": {true, "starting", false}, "broken": {false, "files", true}, "repaired": {false, "files", true},
+				"unsafe": {obstacle: "no"}, "idle": {idle: true, obstacle: "starting"},
+				"broken": {obstacle: "files", replaceable: true}, "repaired": {obstacle: "files", replaceable: true},
 			}[words[2]]
 			if words[2] != "repaired" {
 				p.Spec.Volumes = append(p.Spec.Volumes, json.RawMessage(`{"name":"data"}`), config)
@@ -64,6 +65,74 @@ func TestDecide(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s: got %q, want %q", pods, got, want)
+		}
+	}
+}
+
+// TestWaitNamesTheCause has a second pod that is not ready, but has no fault of its own.
+func TestWaitNamesTheCause(t *testing.T) {
+	const log = `s cut\"}\n{\"level\":\"WARN\"}\nsluice: invalid configuration:\n  abc is no number\n`
+	const exit = `{"terminated": {"exitCode": 2, "reason": "Error", "message": "` + log + `"}}`
+	const crashed = "container sluice has exited with status 2: sluice: invalid configuration: abc is no number"
+	for status, want := range map[string]string{
+		`"conditions": [{"type": "PodScheduled", "status": "False", "message": "unbound claims"}]`:                            "it is pending: unbound claims",
+		`"containerStatuses": [{"name": "sluice", "state": ` + exit + `}]`:                                                    crashed,
+		`"containerStatuses": [{"name": "sluice", "state": {"running": {}}, "lastState": ` + exit + `}]`:                      crashed,
+		`"containerStatuses": [{"name": "sluice", "state": {"waiting": {"reason": "ErrImagePull", "message": "not found"}}}]`: "container sluice is waiting: ErrImagePull: not found",
+		`"initContainerStatuses": [{"name": "rack", "lastState": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}],
+			"containerStatuses": [{"name": "sluice", "state": {"waiting": {"reason": "PodInitializing"}}}]`: "container rack has exited with status 137 (OOMKilled)",
+	} {
+		s := statefulSet{pods: []pod{{Metadata: metadata{Name: "1"}}, {Metadata: metadata{Name: "0"}}}}
+		if err := json.Unmarshal([]byte("{"+status+"}"), &s.pods[1].Status); err != nil {
+			t.Fatal(err)
+		}
+		if got := decide([]statefulSet{s}, nil).waitFor; got != "0 is not ready: "+want {
+			t.Errorf("%s: got %q", status, got)
+		}
+	}
+}
+
+// TestDecideStops describes the only pod: whether it is listed, what it does, and whether the Job has replaced it before.
+func TestDecideStops(t *testing.T) {
+	for words, want := range map[string]string{
+		"serving":                 "",
+		"down":                    "",
+		"terminating":             "",
+		"stopped":                 "replace",
+		"listed stopped":          "",
+		"listed serving":          "replace",
+		"listed down":             "replace",
+		"listed terminating":      "0 is terminating",
+		"listed serving replaced": "0 is not running without its broker yet",
+		"listed missing":          "0 does not exist",
+	} {
+		is := func(word string) bool { return strings.Contains(words, word) }
+		var r Roll
+		p := pod{Metadata: metadata{Name: "0"}}
+		if is("listed") {
+			r.Stopped = []string{"0"}
+		}
+		if is("replaced") {
+			r.deleted = []string{"0"}
+		}
+		if is("terminating") {
+			p.Metadata.DeletionTimestamp = "now"
+		}
+		if !is("down") {
+			p.Status.ContainerStatuses = []containerStatus{{Name: "sluice", State: containerState{Running: &struct{}{}}}}
+		}
+		sets := []statefulSet{{pods: []pod{p}}}
+		if is("missing") {
+			sets = nil
+		}
+
+		d := r.decideStops(sets, func(pod) verdict { return verdict{stopped: is("stopped")} })
+		got := d.waitFor
+		if d.replace != nil {
+			got = "replace"
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", words, got, want)
 		}
 	}
 }

@@ -33,9 +33,10 @@ type pod struct {
 	Metadata metadata
 	Spec     podSpec
 	Status   struct {
-		PodIP             string
-		Conditions        []condition
-		ContainerStatuses []containerStatus
+		PodIP                 string
+		Conditions            []condition
+		InitContainerStatuses []containerStatus
+		ContainerStatuses     []containerStatus
 	}
 
 	ordinal      int
@@ -69,14 +70,27 @@ func (s podSpec) inputs() []json.RawMessage {
 	return all
 }
 
-type condition struct{ Type, Status string }
+type condition struct{ Type, Status, Reason, Message string }
 
 type containerStatus struct {
-	Name  string
-	State struct{ Running *struct{} }
+	Name             string
+	State, LastState containerState
 }
 
-func (p pod) ready() bool { return slices.Contains(p.Status.Conditions, condition{"Ready", "True"}) }
+type containerState struct {
+	Running    *struct{}
+	Waiting    *struct{ Reason, Message string }
+	Terminated *termination
+}
+
+type termination struct {
+	ExitCode        int
+	Reason, Message string
+}
+
+func (p pod) ready() bool {
+	return slices.ContainsFunc(p.Status.Conditions, func(c condition) bool { return c.Type == "Ready" && c.Status == "True" })
+}
 
 func (p pod) running() bool {
 	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c containerStatus) bool { return c.Name == "sluice" && c.State.Running != nil })

@@ -40,6 +40,8 @@ type Input struct {
 	Root string
 	// Lint rejects a misspelt restriction and invalid declarations even if the data directory has data.
 	Lint bool
+	// Used stands for a data directory with data, which this process cannot see.
+	Used bool
 
 	// lookupUser replaces user.Lookup in tests.
 	lookupUser func(name string) (*user.User, error)
@@ -72,6 +74,7 @@ func Load(in Input) (Result, error) {
 	result.Warnings = append(result.Warnings, result.Static.ReplicationWarnings(recordedLevel(result.Dir))...)
 	result.Warnings = append(result.Warnings, in.directoryWarnings(result.Static)...)
 	var errs []error
+	used := in.Used || hasData(result.Dir)
 	if in.Lint {
 		result.Warnings = slices.Concat(result.Warnings, in.storageWarnings(result), in.serviceWarnings(result.Static))
 		errs = append(errs, CheckTrial(result.Static, result.Dir))
@@ -80,7 +83,7 @@ func Load(in Input) (Result, error) {
 		if value, _, _ := result.Static.Lookup(misspelt.Key); plaintextMap.MatchString(value) {
 			continue // It restricts nothing, and has the warning of an unknown key.
 		}
-		if in.Lint || !hasData(result.Dir) {
+		if in.Lint || !used {
 			errs = append(errs, errors.New(misspelt.Text))
 		} else { // The broker has run without the restriction, and its clients may depend on that.
 			misspelt.Text = "ACTION REQUIRED: " + misspelt.Text
@@ -91,10 +94,10 @@ func Load(in Input) (Result, error) {
 	for _, w := range cmp.Or(declared, &manifest.File{}).Warnings {
 		result.Warnings = append(result.Warnings, config.Warning{Key: manifest.FileKey, Text: w.Error()})
 	}
-	if topicList != nil && !in.Lint && hasData(result.Dir) { // Earlier releases ignored the list.
+	if topicList != nil && !in.Lint && used { // Earlier releases ignored the list.
 		result.Warnings, topicList = append(result.Warnings, config.Warning{Key: manifest.TopicsKey, Text: "no topic is created: " + topicList.Error()}), nil
 	}
-	if err != nil && !in.Lint && hasData(result.Dir) {
+	if err != nil && !in.Lint && used {
 		result.Warnings, err = append(result.Warnings, config.Warning{Key: manifest.FileKey, Text: "nothing is applied: " + err.Error()}), nil
 	}
 	return result, errors.Join(append(errs, topicList, err)...)

@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
+	"github.com/sluicelog/sluice/cmd/sluice/node"
+)
+
+// configCheck judges a configuration as serve would, in a pod that has no data volume and runs before the upgrade.
+// Whatever may be due to something that only this pod lacks is a warning.
+type configCheck struct {
+	*env
+	needs   []string
+	partial bool
+}
+
+func (e *env) checkConfigCommand() *cobra.Command {
+	c := &configCheck{env: e}
+	cmd := &cobra.Command{
+		Use:     "check-config FILE",
+		Short:   "Fail if a broker of a running cluster would not start with a configuration",
+		Example: "  sluice kubernetes check-config server.properties --needs /etc/sluice/peer,SLUICE_PASSWORD",
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(_ *cobra.Command, args []string) error { return c.run(args) },
+	}
+	cmd.Flags().StringSliceVar(&c.needs, "needs", nil, "paths and variables that the upgrade may still have to create")
+	cmd.Flags().BoolVar(&c.partial, "partial", false, "brokers may have files or credentials that this process lacks")
+	return cmd
+}
+
+func (c *configCheck) run(files []string) error {
+	for _, name := range c.needs {
+		switch {
+		case filepath.IsAbs(name) && !isMounted(name):
+			c.partial = true
+		case !filepath.IsAbs(name) && c.getenv(name) == "":
+			c.warn("the configuration is not checked, because the variable %s has no value yet", name)
+			return nil
+		}
+	}
+
+	rejected := c.load(files)
+	for _, err := range rejected {
+		writeTo(c.stderr, "error: %v\n", err)
+	}
+	if len(rejected) > 0 {
+		return failf(exitFailed, "a broker would not start with the new configuration; correct the values and upgrade again")
+	}
+	c.say("found no error that would stop a broker")
+	return nil
+}
+
+// load returns the errors that are certain to stop a broker.
+func (c *configCheck) load(files []string) []error {
+	layers, err := c.layers(files, nil)
+	if err != nil {
+		return []error{err}
+	}
+
+	loaded, err := c.loadConfig(startup.Input{Layers: layers, Used: true})
+	for _, w := range loaded.Warnings {
+		c.warn("%s", w.Text)
+	}
+	if c.partial && errors.Is(err, fs.ErrNotExist) { // A reference to that file may have caused the other errors.
+		c.warn("the configuration is not checked: %v", err)
+		return nil
+	}
+	if err != nil {
+		return unjoined(err)
+	}
+
+	var rejected []error
+	_, err = node.Check(loaded.Static, "") // Its warnings are for a first start.
+	for _, err := range unjoined(err) {
+		var logged interface{ StartContinues() }
+		if c.partial || errors.As(err, &logged) {
+			c.warn("%v", err)
+		} else {
+			rejected = append(rejected, err)
+		}
+	}
+	return rejected
+}
+
+// isMounted reports whether a path has content. For an optional Secret that is missing, the kubelet creates only hidden entries.
+func isMounted(name string) bool {
+	info, err := os.Stat(name)
+	if err != nil || !info.IsDir() {
+		return err == nil
+	}
+
+	entries, _ := fs.Glob(os.DirFS(name), "[^.]*") // The pattern is valid.
+	return len(entries) > 0
+}
