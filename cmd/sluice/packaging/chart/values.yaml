@@ -12,6 +12,10 @@ image:
 replicas: 3
 clusterDomain: cluster.local
 
+# The ids of the brokers and controllers whose pods run without them, for offline commands such as sluice recover.
+# An upgrade stops them at once, even if that takes partitions offline.
+stoppedNodes: []
+
 controllers:
   # The number of dedicated controllers: 0, 1, 3 or 5. With 0 the brokers form the metadata quorum. It cannot change later.
   replicas: 0
@@ -88,20 +92,23 @@ sasl:
   # A Secret whose key "password" holds that user's password, without double quotes or a trailing newline.
   existingSecret: ""
 
-# The Service to which clients inside the cluster connect.
 service:
+  # For the Service from which clients inside the cluster bootstrap.
   annotations: {}
+  # Whether each broker and controller advertises a ClusterIP Service of its own, whose address outlasts its pod.
+  # true, false, or auto, which means true unless tls.enabled. The certificate needs *.NAMESPACE.svc.cluster.local for it.
+  perBroker: auto
 
 external:
-  # Creates a Service per broker.
+  # Adds a listener for clients outside the cluster.
   enabled: false
-  # LoadBalancer or NodePort.
+  # LoadBalancer or NodePort create a Service per broker. PortForward creates none, and advertises 127.0.0.1 for kubectl port-forward.
   type: LoadBalancer
   # The DNS name of each Service, such as broker-{id}.example.com. {id} is replaced here and in the annotations.
   # With NodePort it may be one name for all brokers, or empty for the IPv4 address of each broker's node.
   host: ""
   port: 9094
-  # With NodePort, broker N has this port plus N.
+  # With NodePort and PortForward, broker N has this port plus N.
   firstNodePort: 31090
   annotations: {}
   sourceRanges: []
@@ -194,6 +201,8 @@ containerSecurityContext:
 
 # The Jobs that check an upgrade and restart the pods.
 hooks:
+  # Whether an upgrade fails early if a broker would not start with the new configuration. That needs an image of 0.12 or later.
+  checkConfig: true
   podAnnotations: {}
   resources:
     requests: {cpu: 50m, memory: 128Mi}

@@ -43,6 +43,7 @@ func TestChartValues(t *testing.T) {
 	for arg, message := range map[string]string{
 		"--set=image.repository=": "set image.repository",
 		`--set-json=config={"log.flush.interval.ms":9223372036854775807}`: "in quotes",
+		"--set=stoppedNodes={3}":         "the id of no broker",
 		"--set=replicas=2":               "1 or at least 3",
 		"--set=tls.enable=true":          "not allowed",
 		"--set=tls.enabled=true":         "needs tls.existingSecret",
@@ -145,10 +146,11 @@ func TestChartScaleUp(t *testing.T) {
 	pods[3].consume()
 }
 
-func tlsSecret(t testing.TB) object {
+func tlsSecret(t testing.TB, moreNames ...string) object {
+	names := append(moreNames, "*.sluice-brokers.test.svc.cluster.local", "*.safe-sluice-brokers.test.svc.cluster.local", "*.external.test")
 	dir := t.TempDir()
 	tool(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=broker",
-		"-addext", "subjectAltName=DNS:*.sluice-brokers.test.svc.cluster.local,DNS:*.safe-sluice-brokers.test.svc.cluster.local,DNS:*.external.test",
+		"-addext", "subjectAltName=DNS:"+strings.Join(names, ",DNS:"),
 		"-addext", "extendedKeyUsage=serverAuth,clientAuth", "-keyout", dir+"/key", "-out", dir+"/crt")
 	key, certificate := read(t, dir+"/key"), read(t, dir+"/crt")
 	return object{Data: map[string]string{"tls.key": key, "tls.crt": certificate, "ca.crt": certificate, "both.pem": key + certificate}}
@@ -207,4 +209,32 @@ func TestChartKeepsAntiAffinity(t *testing.T) {
 	t.Parallel()
 	m := render(t, "--set=affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=region")
 	contains(t, string(m["StatefulSet/sluice"].Spec.Template), `"region"`, `"kubernetes.io/hostname"`)
+}
+
+func TestChartAddresses(t *testing.T) {
+	t.Parallel()
+	const own, ofPod = "CLIENT://sluice-broker-$(POD_INDEX).test.svc.", "CLIENT://sluice-$(POD_INDEX).sluice-brokers.test.svc."
+	for values, want := range map[string]string{
+		"--set=service.perBroker=auto": own, "--set=service.perBroker=null": own, "--set=service.perBroker=false": ofPod,
+		withTLS: ofPod, withTLS + ",service.perBroker=true": own,
+	} {
+		m := render(t, values, "--set=controllers.replicas=3")
+		contains(t, string(m["StatefulSet/sluice"].Spec.Template), want)
+		for _, service := range []string{"sluice-broker-2", "sluice-controller-2"} {
+			if m["Service/"+service].Spec.PublishNotReadyAddresses != (want == own) {
+				t.Errorf("%s gives the wrong Service %s", values, service)
+			}
+		}
+	}
+}
+
+func TestChartConfigHookIsOptional(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]bool{
+		"image.tag=0.12.0": true, "image.tag=latest": true, "hooks.checkConfig=null": true, "image.tag=0.11.0": false, "hooks.checkConfig=false": false,
+	} {
+		if _, got := render(t, "--set="+values)["Job/sluice-check-config"]; got != want {
+			t.Errorf("with %s, the hook exists: %t", values, got)
+		}
+	}
 }

@@ -65,8 +65,16 @@ func newControlPlane(t *testing.T) *controlPlane {
 
 const namespaced = "/api/v1/namespaces/test"
 
-// dial opens a socket in the namespace. Its thread stays locked, so it ends with the goroutine.
 func (c *controlPlane) dial(_ context.Context, network, address string) (conn net.Conn, err error) {
+	err = c.inNamespace(func() (err error) {
+		conn, err = net.DialTimeout(network, address, time.Minute)
+		return err
+	})
+	return conn, err
+}
+
+// inNamespace lets a function open a socket in the namespace. Its thread stays locked, so it ends with the goroutine.
+func (c *controlPlane) inNamespace(open func() error) (err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -77,11 +85,11 @@ func (c *controlPlane) dial(_ context.Context, network, address string) (conn ne
 		}
 		defer namespace.Close()
 		if err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err == nil {
-			conn, err = net.DialTimeout(network, address, time.Minute)
+			err = open()
 		}
 	}()
 	<-done
-	return conn, err
+	return err
 }
 
 // request returns the body of a successful response.

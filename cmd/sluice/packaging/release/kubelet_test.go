@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,16 +18,17 @@ import (
 )
 
 // kubelet stands in for the scheduler and the kubelets. It runs each container in the unpacked image, on the test's
-// goroutine. The pods share the control plane's namespace, so each gets a loopback address and listens only on that.
+// goroutine. The pods share the control plane's namespace, so each gets a new loopback address and listens only on that.
 type kubelet struct {
-	*controlPlane
+	*podNetwork
 	image      string
 	imageEnv   []string
 	entrypoint []string
-	addresses  map[string]string   // by pod name
 	pods       map[string]*podRun  // by UID
 	latest     map[string]*podRun  // by pod name, or by job name
 	held       map[string]struct{} // names of pods whose containers must not start
+	// mayStopSeveral is true while the test asks for an outage.
+	mayStopSeveral bool
 }
 
 type livePod struct {
@@ -49,25 +51,29 @@ type podRun struct {
 	process     *process
 	terminating bool
 	ready       bool
+	changed     time.Time // when ready did
 	reported    string
+	lastExit    string    // the container's lastState
+	restartAt   time.Time // after a failure
 	mounted     manifests // when the container started
 }
 
-func newKubelet(t *testing.T) *kubelet {
+func newKubelet(t *testing.T, cacheNamesFor time.Duration) *kubelet {
 	image, config := unpackImage(t)
 	check(t, os.Mkdir(image+"/proc", 0o755))
 	k := &kubelet{
-		controlPlane: newControlPlane(t), image: image, imageEnv: config.Env, entrypoint: config.Entrypoint,
-		addresses: map[string]string{}, pods: map[string]*podRun{}, latest: map[string]*podRun{}, held: map[string]struct{}{},
+		podNetwork: newPodNetwork(newControlPlane(t), cacheNamesFor), image: image, imageEnv: config.Env, entrypoint: config.Entrypoint,
+		pods: map[string]*podRun{}, latest: map[string]*podRun{}, held: map[string]struct{}{},
 	}
 	write(t, image+"/etc/hosts", "127.0.0.1 localhost\n")
+	write(t, image+"/etc/resolv.conf", "nameserver "+podNameServer+"\n")
 	return k
 }
 
 // until runs the pods until a condition holds.
 func (k *kubelet) until(what string, done func() bool) {
 	k.t.Helper()
-	for deadline := time.Now().Add(5 * time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			k.t.Fatalf("timed out waiting until %s", what)
 		}
@@ -78,12 +84,17 @@ func (k *kubelet) until(what string, done func() bool) {
 func (k *kubelet) sync() {
 	var list struct{ Items []livePod }
 	k.must("GET", namespaced+"/pods", "", &list)
+	var pods []*podRun
 	for _, live := range list.Items {
-		p := k.pods[live.Metadata.UID]
-		if p == nil {
-			p = k.admit(live)
+		if k.pods[live.Metadata.UID] == nil {
+			k.admit(live)
 		}
-		if live.Metadata.DeletionTimestamp != "" {
+		pods = append(pods, k.pods[live.Metadata.UID])
+	}
+	k.publish(pods)
+
+	for i, p := range pods {
+		if list.Items[i].Metadata.DeletionTimestamp != "" {
 			k.terminate(p)
 		} else {
 			k.advance(p)
@@ -99,25 +110,20 @@ func (p *podRun) running() bool {
 	return p.process != nil && !p.process.exited() && p.step == len(p.Spec.InitContainers)
 }
 
-func (k *kubelet) admit(live livePod) *podRun {
+func (k *kubelet) admit(live livePod) {
 	name := live.Metadata.Name
 	p := &podRun{livePod: live, host: &host{t: k.t, namespace: k.namespace, root: filepath.Join(k.dir, "pods", name)}}
 	p.host.user = fmt.Sprintf("%d:%d", live.Spec.SecurityContext.RunAsUser, live.Spec.SecurityContext.RunAsGroup)
-	if k.addresses[name] == "" {
-		k.addresses[name] = fmt.Sprint("127.0.1.", len(k.addresses)+1)
-		hosts, err := os.OpenFile(k.image+"/etc/hosts", os.O_APPEND|os.O_WRONLY, 0) // All roots link to this file.
-		check(k.t, err)
-		fmt.Fprintf(hosts, "%s %s.%s.test.svc.cluster.local\n", k.addresses[name], name, cmp.Or(live.Spec.Subdomain, "hooks"))
-		check(k.t, hosts.Close())
+	if k.latest[name] == nil {
+		check(k.t, os.RemoveAll(p.host.root))
 		check(k.t, os.MkdirAll(filepath.Dir(p.host.root), 0o755))
 		tool(k.t, "cp", "-al", k.image, p.host.root)
 	}
-	p.host.address, k.pods[live.Metadata.UID], k.latest[name] = k.addresses[name], p, p
+	p.host.address, k.pods[live.Metadata.UID], k.latest[name] = k.newAddress(), p, p
 	if job := live.Metadata.Labels["job-name"]; job != "" {
 		k.latest[job] = p
 	}
 	k.must("POST", namespaced+"/pods/"+name+"/binding", fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": %q}}`, name, p.node()), nil)
-	return p
 }
 
 // terminate also checks the chart's main promise: a running server stops only while the others of its release run.
@@ -126,7 +132,7 @@ func (k *kubelet) terminate(p *podRun) {
 		const release = "app.kubernetes.io/instance"
 		for name, other := range k.latest {
 			if p.Spec.Subdomain != "" && other.Spec.Subdomain != "" && other.Metadata.Labels[release] == p.Metadata.Labels[release] &&
-				(other.terminating || !other.running()) {
+				(other.terminating || !other.running()) && !k.mayStopSeveral {
 				k.t.Errorf("%s is stopped while %s is down", p.Metadata.Name, name)
 			}
 		}
@@ -162,12 +168,21 @@ func (k *kubelet) advance(p *podRun) {
 		phase = map[bool]string{true: "Succeeded", false: "Failed"}[p.process.ProcessState.Success()]
 		state = fmt.Sprintf(`"terminated": {"exitCode": %d}`, p.process.ProcessState.ExitCode())
 	case held:
+	case exited && !p.process.ProcessState.Success() && p.restartAt.IsZero():
+		log := p.process.output()
+		message, err := json.Marshal(log[max(len(log)-2048, 0):]) // as with FallbackToLogsOnError
+		check(k.t, err)
+		p.lastExit = fmt.Sprintf(`"terminated": {"exitCode": %d, "reason": "Error", "message": %s}`, p.process.ProcessState.ExitCode(), message)
+		p.restartAt = time.Now().Add(time.Second)
+	case time.Now().Before(p.restartAt):
 	case p.process == nil || exited:
+		p.restartAt = time.Time{}
 		if exited && p.process.ProcessState.Success() {
 			p.step = min(p.step+1, len(containers)-1)
 		}
 		k.startContainer(p, containers[p.step])
 	}
+	wasReady := p.ready
 	if p.ready = false; p.running() && phase == "Pending" {
 		phase, state = "Running", `"running": {}`
 		if probe := containers[p.step].ReadinessProbe.HTTPGet; probe.Path != "" {
@@ -176,9 +191,13 @@ func (k *kubelet) advance(p *podRun) {
 			p.ready = err == nil
 		}
 	}
-	status := fmt.Sprintf(`{"metadata": {"uid": %q}, "status": {"phase": %q, "podIP": %q, "conditions": [{"type": "Ready", "status": %q}],
-		"containerStatuses": [{"name": %q, "state": {%s}}]}}`, p.Metadata.UID, phase, p.host.address,
-		map[bool]string{true: "True", false: "False"}[p.ready], p.Spec.Containers[0].Name, state)
+	if p.ready != wasReady || p.changed.IsZero() {
+		p.changed = time.Now()
+	}
+	status := fmt.Sprintf(`{"metadata": {"uid": %q}, "status": {"phase": %q, "podIP": %q,
+		"conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}],
+		"containerStatuses": [{"name": %q, "state": {%s}, "lastState": {%s}}]}}`, p.Metadata.UID, phase, p.host.address,
+		map[bool]string{true: "True", false: "False"}[p.ready], p.changed.Format(time.RFC3339), p.Spec.Containers[0].Name, state, p.lastExit)
 	if status != p.reported && k.call("PATCH", namespaced+"/pods/"+p.Metadata.Name+"/status", status, nil) == nil {
 		p.reported = status
 	}

@@ -14,7 +14,7 @@ import (
 
 // helm starts a Helm command. The pods run only while the test waits in until.
 func (k *kubelet) helm(args ...string) *process {
-	return k.spawn("helm", k.command(slices.Concat([]string{"helm"}, args, []string{"--timeout=10m"})...))
+	return k.spawn("helm", k.command(slices.Concat([]string{"helm", args[0], "--timeout=10m"}, args[1:])...))
 }
 
 // finish waits for a command, and checks its result.
@@ -66,21 +66,26 @@ func (k *kubelet) createSecret(name string, data map[string]string) {
 // TestKubernetes installs and upgrades the chart with Helm. Its first four steps build on each other. SLUICE_CHART_STEP selects steps.
 func TestKubernetes(t *testing.T) {
 	t.Parallel()
-	k := newKubelet(t)
-	for _, step := range []struct {
-		name string
-		run  func(*kubelet)
-	}{
+	newKubelet(t, time.Second).runSteps([]chartStep{ // With TLS, each of the many restarts waits for the cache.
 		{"install", install}, {"upgrade with a broker down", upgradeWithBrokerDown}, {"scale down", scaleDown},
 		{"grow volumes", growVolumes}, {"upgrade from 0.2", upgradeReleasedChart}, {"dedicated controllers", dedicatedControllers},
 		{"change security", changeSecurity},
-	} {
+	})
+}
+
+type chartStep struct {
+	name string
+	run  func(*kubelet)
+}
+
+func (k *kubelet) runSteps(steps []chartStep) {
+	for _, step := range steps {
 		if only := os.Getenv("SLUICE_CHART_STEP"); only != "" && !strings.Contains(only, step.name) {
 			continue
 		}
 		began := time.Now()
 		step.run(k)
-		t.Logf("%s took %s", step.name, time.Since(began).Round(time.Second))
+		k.t.Logf("%s took %s", step.name, time.Since(began).Round(time.Second))
 	}
 }
 
@@ -201,7 +206,7 @@ func changeSecurity(k *kubelet) {
 	tool(k.t, "sh", "-ec", `git -C "$0" archive a64e3349:cmd/sluice/packaging/chart | tar -x -C "$1"`, checkout.root, dir)
 	k.createSecret("first", map[string]string{"secret": strings.Repeat("1", 32)})
 	k.createSecret("second", map[string]string{"secret": strings.Repeat("2", 32)})
-	k.createSecret("safe-tls", tlsSecret(k.t).Data)
+	k.createSecret("safe-tls", tlsSecret(k.t, "*.test.svc.cluster.local").Data)
 	k.createSecret("safe-admin", map[string]string{"password": "the password"})
 	k.finish(k.helm("install", name, dir, values, `--set=config.ssl\.key\.password=unused`), true)
 	k.latest[pods[0]].host.roundTrip()
@@ -228,6 +233,9 @@ func changeSecurity(k *kubelet) {
 	replacesAll(func() *process {
 		return k.upgrade(name, "--set=peer.allowPlaintext=false,sasl.enabled=true,sasl.existingSecret=safe-admin")
 	})
+	contains(k.t, k.latest[pods[0]].host.run("sluice", "cluster", "status", "--timeout=1m"), name+"-2."+name+"-brokers.test.")
+	replacesAll(func() *process { return k.upgrade(name, "--set=service.perBroker=true") })
+	contains(k.t, k.latest[pods[0]].host.run("sluice", "cluster", "status", "--timeout=1m"), name+"-broker-2.test.")
 	k.latest[pods[0]].host.consume()
 	if m := k.mountable(k.host); m["ConfigMap/"+name].Data != nil || m["Secret/"+name+"-secret-config"].Data != nil {
 		k.t.Error("a configuration that no pod mounts remains")

@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// packageImages builds only the two images, around a binary that exists.
+// packageImages builds only the two images and the chart, around a binary that exists.
 func packageImages(binary, dir string) error {
 	data, err := os.ReadFile(binary)
 	if err != nil {
@@ -55,6 +55,9 @@ func packageImages(binary, dir string) error {
 	a := artifacts{}
 	b := build{platform: hostPlatform, version: "test", time: time.Now(), files: tree{{name: "bin/sluice", data: data, mode: 0o755}}}
 	if err := a.addImages(checkout, b); err != nil {
+		return err
+	}
+	if a["sluice-test.tgz"], err = chartArchive(checkout, build{version: "0.0.0-test", time: b.time}); err != nil {
 		return err
 	}
 	return a.write(dir)

@@ -50,8 +50,8 @@ type containerSpec struct {
 	Env  []struct {
 		Name, Value string
 		ValueFrom   struct {
-			FieldRef     struct{ FieldPath string }
-			SecretKeyRef struct{ Name, Key string }
+			FieldRef                      struct{ FieldPath string }
+			SecretKeyRef, ConfigMapKeyRef struct{ Name, Key string }
 		}
 	}
 	Ports []struct {
@@ -131,7 +131,7 @@ func (n *network) startPod(m manifests, ordinal int, previous *pod) *pod {
 	var template struct{ Spec podSpec }
 	check(n.t, json.Unmarshal(set.Spec.Template, &template))
 	h, config := n.container(fmt.Sprintf("sluice-%d.%s.%s.svc.cluster.local", ordinal, set.Spec.ServiceName, set.Metadata.Namespace),
-		fmt.Sprintf("broker-%d.external.test", ordinal))
+		fmt.Sprintf("sluice-broker-%d.%s.svc.cluster.local", ordinal, set.Metadata.Namespace), fmt.Sprintf("broker-%d.external.test", ordinal))
 	p := &pod{host: h, spec: template.Spec.Containers[0]}
 	h.user = fmt.Sprintf("%d:%d", template.Spec.SecurityContext.RunAsUser, template.Spec.SecurityContext.RunAsGroup)
 	check(n.t, os.Chmod(h.root+"/tmp", 0o555)) // The root file system is read-only.
@@ -149,7 +149,8 @@ func (p *pod) expand(m manifests, fields map[string]string) (args []string) {
 	var references []string
 	for _, e := range p.spec.Env {
 		value := strings.NewReplacer(references...).Replace(e.Value) + fields[e.ValueFrom.FieldRef.FieldPath] +
-			m["Secret/"+e.ValueFrom.SecretKeyRef.Name].Data[e.ValueFrom.SecretKeyRef.Key]
+			m["Secret/"+e.ValueFrom.SecretKeyRef.Name].Data[e.ValueFrom.SecretKeyRef.Key] +
+			m["ConfigMap/"+e.ValueFrom.ConfigMapKeyRef.Name].Data[e.ValueFrom.ConfigMapKeyRef.Key]
 		references = append(references, "$("+e.Name+")", value)
 		p.env = append(p.env, e.Name+"="+value)
 	}

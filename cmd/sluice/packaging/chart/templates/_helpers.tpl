@@ -102,3 +102,78 @@ ports:
   - {name: external, port: {{ .port }}, targetPort: external{{ if eq .type "NodePort" }}, nodePort: {{ $nodePort }}{{ end }}}
 {{- end }}
 {{- end }}
+
+{{/* Not empty if brokers and controllers advertise Services of their own. Existing certificates lack those names. */}}
+{{- define "sluice.perBroker" -}}
+{{- $chosen := .Values.service.perBroker }}
+{{- if kindIs "bool" $chosen | ternary $chosen (not .Values.tls.enabled) }}true{{ end }}
+{{- end }}
+
+{{/* These take the root context, the role and the ordinal. */}}
+{{- define "sluice.ownService" -}}
+{{ if eq (index . 1) "broker" }}{{ include "sluice.name" (first .) }}-broker{{ else }}{{ include "sluice.controllerName" (first .) }}{{ end }}-{{ last . }}
+{{- end }}
+
+{{- define "sluice.host" -}}
+{{- $root := first . }}
+{{- if include "sluice.perBroker" $root -}}
+{{ include "sluice.ownService" . }}.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
+{{- else if eq (index . 1) "broker" -}}
+{{ include "sluice.name" $root }}-{{ last . }}.{{ include "sluice.domain" $root }}
+{{- else -}}
+{{ include "sluice.controllerName" $root }}-{{ last . }}.{{ include "sluice.controllerDomain" $root }}
+{{- end }}
+{{- end }}
+
+{{/* Maps the ids of stoppedNodes to their pods, as JSON. */}}
+{{- define "sluice.stoppedPods" -}}
+{{- $pods := dict }}
+{{- range .Values.stoppedNodes }}
+{{- $id := int . }}
+{{- if lt $id (int $.Values.replicas) }}
+{{- $_ := set $pods (toString $id) (print (include "sluice.name" $) "-" $id) }}
+{{- else if and (ge $id 1000) (lt $id (add 1000 $.Values.controllers.replicas | int)) }}
+{{- $_ := set $pods (toString $id) (print (include "sluice.controllerName" $) "-" (sub $id 1000)) }}
+{{- else }}
+{{- fail (printf "stoppedNodes has %d, which is the id of no broker or controller" $id) }}
+{{- end }}
+{{- end }}
+{{- toJson $pods }}
+{{- end }}
+
+{{/* A hook's Job up to the common fields of its pod. It takes the root context, the Job's suffix and Helm's events. */}}
+{{- define "sluice.job" -}}
+{{- $job := index . 1 }}
+{{- $events := last . }}
+{{- with first . -}}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "sluice.name" . }}-{{ $job }}
+  {{- include "sluice.metadata" . | nindent 2 }}
+  annotations:
+    helm.sh/hook: {{ $events }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: {{ ternary 2 0 (eq $job "roll") }}
+  # Helm does not remove a hook at uninstallation.
+  ttlSecondsAfterFinished: 3600
+  {{- if eq $job "roll" }}
+  # At its timeout, Helm deletes the Job's account. No further pod could be created, so the Job would stay active.
+  podFailurePolicy:
+    rules:
+      - {action: FailJob, onExitCodes: {operator: In, values: [5]}}
+  {{- end }}
+  template:
+    metadata:
+      labels: {{ merge (dict "app.kubernetes.io/name" "sluice-hook" "app.kubernetes.io/instance" .Release.Name) .Values.podLabels | toJson }}
+      annotations: {{ toJson .Values.hooks.podAnnotations }}
+    spec:
+      {{- include "sluice.pod" . | nindent 6 }}
+      restartPolicy: Never
+      {{- with .Values.affinity.nodeAffinity }}
+      affinity: {nodeAffinity: {{ toJson . }}}
+      {{- end }}
+{{- end }}
+{{- end }}

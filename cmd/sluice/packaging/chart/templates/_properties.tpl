@@ -7,13 +7,13 @@ controller.listener.names: CONTROLLER
 {{- $peers := list }}
 {{- if .Values.controllers.replicas }}
 {{- range until (int .Values.controllers.replicas) }}
-{{- $peers = append $peers (printf "100%d@%s-%d.%s:9093" . (include "sluice.controllerName" $) . (include "sluice.controllerDomain" $)) }}
+{{- $peers = append $peers (printf "100%d@%s:9093" . (include "sluice.host" (list $ "controller" .))) }}
 {{- end }}
 controller.quorum.voters: {{ join "," $peers }}
 {{- else }}
 {{- /* The first three pods are the seeds, so scaling beyond three restarts no broker. */}}
 {{- range until (min 3 .Values.replicas | int) }}
-{{- $peers = append $peers (printf "%s-%d.%s:9093" (include "sluice.name" $) . (include "sluice.domain" $)) }}
+{{- $peers = append $peers (print (include "sluice.host" (list $ "broker" .)) ":9093") }}
 {{- end }}
 sluice.seeds: {{ join "," $peers }}
 {{- end }}
@@ -183,7 +183,7 @@ client.properties: |
 {{- end }}
 
 {{- define "sluice.nodePorts" -}}
-{{ with (first .).Values.external }}{{ if and (eq (last $) "broker") .enabled (eq .type "NodePort") }}{{ .firstNodePort }}{{ end }}{{ end }}
+{{ with (first .).Values.external }}{{ if and (eq (last $) "broker") .enabled (ne .type "LoadBalancer") }}{{ .firstNodePort }}{{ end }}{{ end }}
 {{- end }}
 
 {{- define "sluice.configName" -}}

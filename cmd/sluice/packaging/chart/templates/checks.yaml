@@ -11,7 +11,7 @@
 {{- if and (eq .type "LoadBalancer") (not (contains "{id}" .host)) }}
 {{- fail "external.host must contain {id}, as in broker-{id}.example.com" }}
 {{- end }}
-{{- if not (or $login .allowAnonymous) }}
+{{- if not (or $login .allowAnonymous (eq .type "PortForward")) }}
 {{- fail "external clients would have full access: set sasl.enabled, tls.clientAuth=required or external.allowAnonymous" }}
 {{- end }}
 {{- if and .tlsSecret (not $.Values.tls.enabled) }}

@@ -35,3 +35,14 @@ data:
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- with include "sluice.stoppedPods" . | fromJson }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "sluice.name" $ }}-stopped
+  {{- include "sluice.metadata" $ | nindent 2 }}
+data:
+  ids: {{ keys . | sortAlpha | join "," | quote }}
+{{- end }}

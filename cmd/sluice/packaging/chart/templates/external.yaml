@@ -1,6 +1,6 @@
 {{- $name := include "sluice.name" . }}
 {{- with .Values.external }}
-{{- if .enabled }}
+{{- if and .enabled (ne .type "PortForward") }}
 {{- range $id := until (int $.Values.replicas) }}
 ---
 apiVersion: v1

@@ -30,35 +30,15 @@ subjects:
 {{- range $job, $events := dict "check-scale" $before "roll" $after }}
 {{- with $ }}
 ---
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ $name }}-{{ $job }}
-  {{- include "sluice.metadata" . | nindent 2 }}
-  annotations:
-    helm.sh/hook: {{ $events }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
-spec:
-  backoffLimit: {{ ternary 2 0 (eq $job "roll") }}
-  ttlSecondsAfterFinished: 86400
-  template:
-    metadata:
-      labels: {{ merge (dict "app.kubernetes.io/name" "sluice-hook" "app.kubernetes.io/instance" .Release.Name) .Values.podLabels | toJson }}
-      annotations: {{ toJson .Values.hooks.podAnnotations }}
-    spec:
-      {{- include "sluice.pod" . | nindent 6 }}
+{{ include "sluice.job" (list . $job $events) }}
       serviceAccountName: {{ $name }}-hooks
-      restartPolicy: Never
-      {{- with .Values.affinity.nodeAffinity }}
-      affinity: {nodeAffinity: {{ toJson . }}}
-      {{- end }}
       containers:
         - name: {{ $job }}
           {{- include "sluice.container" . | nindent 10 }}
           resources: {{ toJson .Values.hooks.resources }}
           {{- if eq $job "roll" }}
-          args: [kubernetes, roll, {{ quote .Release.Name }}, {{ if .Values.controllers.replicas }}{{ $controllers }}, {{ end }}{{ $name }}]
+          args: [kubernetes, roll, {{ quote .Release.Name }}, {{ if .Values.controllers.replicas }}{{ $controllers }}, {{ end }}{{ $name }}
+            {{- range include "sluice.stoppedPods" . | fromJson }}, --stopped={{ . }}{{ end }}]
           {{- else }}
           args: [kubernetes, check-scale, {{ quote .Release.Name }}, {{ $name }}, {{ $controllers }},
             --to={{ .Values.replicas }}, --controllers={{ .Values.controllers.replicas }}, --timeout=1m
@@ -66,7 +46,9 @@ spec:
           env:
             {{- $seeds := list }}
             {{- range until (min 3 .Values.replicas | int) }}
-            {{- $seeds = append $seeds (printf "%s-%d.%s:9092" $name . (include "sluice.domain" $)) }}
+            {{- /* A pod's own name exists before any upgrade, but a certificate may lack it. */}}
+            {{- $host := ternary (include "sluice.host" (list $ "broker" .)) (printf "%s-%d.%s" $name . (include "sluice.domain" $)) $.Values.tls.enabled }}
+            {{- $seeds = append $seeds (print $host ":9092") }}
             {{- end }}
             - name: SLUICE_BOOTSTRAP_SERVER
               value: {{ join "," $seeds }}

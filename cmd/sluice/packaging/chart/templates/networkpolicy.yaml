@@ -15,7 +15,7 @@ spec:
       ports: [{port: 9092}, {port: 8080}, {port: 8081}]
     - from: {{ prepend .Values.networkPolicy.monitoring $hooks | toJson }}
       ports: [{port: 9404}]
-    {{- if .Values.external.enabled }}
+    {{- if and .Values.external.enabled (ne .Values.external.type "PortForward") }}
     - ports: [{port: 9094}]
     {{- end }}
 {{- end }}

@@ -40,3 +40,43 @@ spec:
   ports:
     - {name: peer, port: 9093, targetPort: peer}
 {{- end }}
+
+{{- /* A Service's address outlasts its pod, so no client or peer waits for a cached name to expire. */}}
+{{- $first := include "sluice.ownService" (list . "broker" 0) }}
+{{- $wanted := include "sluice.perBroker" . }}
+{{- /* They stay in the release while a pod advertises one. */}}
+{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- if eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name }}
+{{- $text := toJson (first .spec.containers).env }}
+{{- range $role := list "broker" "controller" }}
+{{- $wanted = or $wanted (contains (printf "://%s.%s.svc." (include "sluice.ownService" (list $ $role "$(POD_INDEX)")) $.Release.Namespace) $text) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- /* If an upgrade adds them, a rollback would delete them before it has replaced the pods. */}}
+{{- $running := lookup "v1" "Service" .Release.Namespace $first }}
+{{- $keep := or (and .Release.IsUpgrade (not $running)) (dig "metadata" "annotations" "helm.sh/resource-policy" "" $running) }}
+{{- range $role, $count := ternary (dict) (dict "broker" .Values.replicas "controller" .Values.controllers.replicas) (empty $wanted) }}
+{{- $broker := eq $role "broker" }}
+{{- range until (int $count) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "sluice.ownService" (list $ $role .) }}
+  {{- include "sluice.metadata" $ | nindent 2 }}
+  {{- if $keep }}
+  annotations: {helm.sh/resource-policy: keep}
+  {{- end }}
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    {{- include (ternary "sluice.selector" "sluice.controllerSelector" $broker) $ | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ include (ternary "sluice.name" "sluice.controllerName" $broker) $ }}-{{ . }}
+  ports:
+    {{- if $broker }}
+    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- end }}
+    - {name: peer, port: 9093, targetPort: peer}
+{{- end }}
+{{- end }}

@@ -4,30 +4,12 @@
 {{- $name := include (ternary "sluice.name" "sluice.controllerName" $broker) . }}
 {{- $selector := include (ternary "sluice.selector" "sluice.controllerSelector" $broker) . | fromYaml }}
 {{- $pods := dict "matchLabels" $selector }}
-{{- $host := printf "%s-$(POD_INDEX).%s" $name (include (ternary "sluice.domain" "sluice.controllerDomain" $broker) .) }}
+{{- $host := include "sluice.host" (list . $role "$(POD_INDEX)") }}
 {{- $size := ternary .Values.storage.size .Values.controllers.storageSize $broker }}
 {{- $walSize := and $broker .Values.storage.walSize }}
 {{- $resources := ternary .Values.resources .Values.controllers.resources $broker }}
 {{- $external := and $broker .Values.external.enabled }}
-{{- $nodePorts := ne (include "sluice.nodePorts" (list . $role)) "" }}
-{{- $storageSecret := and .Values.objectStorage.url .Values.objectStorage.existingSecret }}
-{{- /* The Secrets to mount, by their directory in /etc/sluice. */}}
-{{- $secrets := dict "peer" (.Values.peer.existingSecret | default (printf "%s-peer" (include "sluice.name" .))) }}
-{{- with .Values.peer.previousSecret }}
-{{- $_ := set $secrets "previous-peer" . }}
-{{- end }}
-{{- if .Values.tls.enabled }}
-{{- $_ := set $secrets "tls" (required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret) }}
-{{- end }}
-{{- if and $external .Values.external.tlsSecret }}
-{{- $_ := set $secrets "external-tls" .Values.external.tlsSecret }}
-{{- end }}
-{{- if and $storageSecret (eq .Values.objectStorage.credentials "file") }}
-{{- $_ := set $secrets "object-storage" $storageSecret }}
-{{- end }}
-{{- if include "sluice.secretConfig" . | fromJson }}
-{{- $_ := set $secrets "secret-config" (include "sluice.secretConfigName" .) }}
-{{- end }}
+{{- $secrets := include "sluice.secrets" (list . $role) | fromJson }}
 {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $pods }}
 {{- if eq .Values.antiAffinity "preferred" }}
 {{- $apart = dict "weight" 100 "podAffinityTerm" $apart }}
@@ -96,39 +78,14 @@ spec:
             # The id and the peer address depend only on the ordinal, so a pod with an empty volume rejoins as itself.
             - name: POD_INDEX
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
-            - name: KAFKA_NODE_ID
-              value: {{ if not $broker }}100{{ end }}$(POD_INDEX)
-            {{- if $walSize }}
-            - name: KAFKA_SLUICE_WAL_DIR
-              value: /var/lib/sluice-wal/log
-            {{- end }}
-            {{- $advertised := list (printf "CONTROLLER://%s:9093" $host) }}
-            {{- if $broker }}
-            {{- $advertised = prepend $advertised (printf "CLIENT://%s:9092" $host) }}
-            {{- end }}
-            {{- if $external }}
-            {{- if not .Values.external.host }}
-            - name: NODE_IP
-              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
-            {{- end }}
-            {{- /* Kubernetes cannot add the ordinal to a port, so the ConfigMap lists the ports. */}}
-            {{- $port := ternary "${dir:/etc/sluice/config:node-port-$(POD_INDEX)}" .Values.external.port $nodePorts }}
-            {{- $advertised = append $advertised (print "EXTERNAL://" (replace "{id}" "$(POD_INDEX)" .Values.external.host | default "$(NODE_IP)") ":" $port) }}
-            {{- end }}
-            - name: KAFKA_ADVERTISED_LISTENERS
-              value: {{ join "," $advertised | quote }}
+            {{- include "sluice.serverEnv" (list . $role) | nindent 12 }}
             {{- if .Values.rackLabel }}
             - name: KAFKA_BROKER_RACK
               value: ${dir:/etc/sluice/rack:rack}
             {{- end }}
-            {{- if and $storageSecret (eq .Values.objectStorage.credentials "static") }}
-            {{- if not (hasPrefix "azblob:" .Values.objectStorage.url) }}
-            - name: KAFKA_SLUICE_REMOTE_ACCESS_KEY_ID
-              valueFrom: {secretKeyRef: {name: {{ quote $storageSecret }}, key: access-key-id}}
-            {{- end }}
-            - name: KAFKA_SLUICE_REMOTE_SECRET_ACCESS_KEY
-              valueFrom: {secretKeyRef: {name: {{ quote $storageSecret }}, key: secret-access-key}}
-            {{- end }}
+            # This is not part of the template's revision, so that stopping one broker restarts no other.
+            - name: SLUICE_STOPPED_NODES
+              valueFrom: {configMapKeyRef: {name: {{ include "sluice.name" . }}-stopped, key: ids, optional: true}}
             {{- if $broker }}
             # These configure the command line for kubectl exec.
             - name: SLUICE_BOOTSTRAP_SERVER
