@@ -43,5 +43,12 @@ func TestDecisionsFollowACLs(t *testing.T) {
 			t.Errorf("a hidden topic is listed: %s", out)
 		}
 		ops.Expect(0, "Topic:public", "cluster clients batch_dropped")
+
+		admin.Sluice("config set broker 1 log.retention.bytes=5000")
+		admin.Sluice("config set broker log.retention.bytes=9000")
+		admin.Await("bytes=5000", "cluster clients setting_ignored -o json")
+		if out := ops.Sluice("cluster clients -o json"); strings.Contains(out, "bytes=5000") {
+			t.Errorf("a broker's setting is listed without DescribeConfigs: %s", out)
+		}
 	})
 }

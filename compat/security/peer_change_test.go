@@ -209,7 +209,8 @@ func TestLintNamesPeerSettingsThatCannotWork(t *testing.T) {
 		usage := func(u ...x509.ExtKeyUsage) string {
 			return certificate(func(c *x509.Certificate) { c.ExtKeyUsage = u })
 		}
-		base := certificate(func(*x509.Certificate) {}) + "ssl.truststore.location=" + ca.File + `
+		keystore := certificate(func(*x509.Certificate) {})
+		base := "ssl.truststore.location=" + ca.File + `
 node.id=1
 listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093
 controller.listener.names=CONTROLLER
@@ -240,6 +241,9 @@ controller.quorum.voters=1@localhost:9093,2@localhost:9193,3@localhost:9293
 			{"sluice.peer.previous.file=" + tlsFile(t, "sluice.peer.secret.file="+tlsFile(t, "short")), 1, "needs at least 16"},
 			{"sluice.peer.previous.file=" + tlsFile(t, secret), 0, "remove sluice.peer.previous.file"},
 		} {
+			if !strings.Contains(c.settings, "ssl.keystore.location=") {
+				c.settings = keystore + c.settings
+			}
 			r := site.Of(t).Exec("", "config", "lint", "--data", t.TempDir(), tlsFile(t, base+c.settings))
 			if text := r.Stdout + r.Stderr; r.Status != c.status || !strings.Contains(text, c.want) {
 				t.Errorf("%s\nexit status %d, want %d and %q:\n%s", c.settings, r.Status, c.status, c.want, text)

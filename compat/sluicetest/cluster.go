@@ -52,7 +52,7 @@ func (c *Cluster) configure(o options) {
 	for i := range peers {
 		peers[i] = freeAddress()
 	}
-	defaults := config.Layer{Name: "sluicetest", Values: map[string]string{
+	defaults := config.Layer{Name: "sluicetest", Defaults: true, Values: map[string]string{
 		"group.initial.rebalance.delay.ms": "0", "default.replication.factor": strconv.Itoa(min(3, o.nodes)),
 	}}
 	for i, peer := range peers {
@@ -66,7 +66,9 @@ func (c *Cluster) configure(o options) {
 				c.t.Fatalf("sluicetest: %s cannot be set, because the cluster chooses it", key)
 			}
 		}
-		registry := config.Layer{Name: "sluicetest", Values: map[string]string{config.RegistryListenersKey: b.registry, config.RegistryFallbackKey: "true"}}
+		registry := config.Layer{Name: "sluicetest", Defaults: true, Values: map[string]string{
+			config.RegistryListenersKey: b.registry, config.RegistryFallbackKey: "true",
+		}}
 		static, warnings, err := config.NewStatic(defaults, registry, config.Layer{Name: "sluicetest.Setting", Values: o.settings},
 			config.Layer{Name: "sluicetest", Values: own})
 		c.check("configure the brokers", err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -110,5 +111,21 @@ func BenchmarkNew(b *testing.B) {
 				b.StartTimer()
 			}
 		})
+	}
+}
+
+// warnings collects what a cluster logs about its settings.
+type warnings struct {
+	testing.TB
+	logged strings.Builder
+}
+
+func (w *warnings) Logf(format string, args ...any) { fmt.Fprintf(&w.logged, format, args...) }
+
+func TestSettingReplacesADefaultSilently(t *testing.T) {
+	w := &warnings{TB: t}
+	sluicetest.New(w, sluicetest.Setting("group.initial.rebalance.delay.ms", "5"))
+	if strings.Contains(w.logged.String(), "overridden") {
+		t.Error(w.logged.String())
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// maxUnknownNames bounds the unknown dynamic keys that DynamicWarnings names.
+// maxUnknownNames bounds the unknown dynamic keys that DynamicWarnings names, and also the dynamic keys of listeners.
 const maxUnknownNames = 100
 
 // assignment is a value that one place gives a key.
@@ -174,7 +174,14 @@ func (l *Layers) DynamicWarnings(node kafkaproto.NodeID, atStart bool) (warnings
 		}
 		return fmt.Sprintf("sluice config set broker --unset %.200s", a.name)
 	}
+	ofListeners := 0
 	warn := func(a assignment, format string, args ...any) {
+		if a.source != SourceStatic && strings.HasPrefix(a.name, "listener.name.") {
+			if ofListeners++; ofListeners > maxUnknownNames {
+				return
+			}
+		}
+
 		text := cmp.Or(a.layer, places[a.source]) + ": " + fmt.Sprintf(format, args...)
 		warnings = append(warnings, Warning{Key: a.name, Ignored: true, Text: text})
 	}
@@ -187,8 +194,11 @@ func (l *Layers) DynamicWarnings(node kafkaproto.NodeID, atStart bool) (warnings
 		_, known := BrokerKey(a.name)
 
 		switch {
+		case overridden && won.source != SourceStatic && a.source == SourceStatic: // The unset may delete records, so it comes last.
+			warn(a, "%s is overridden by %s from %s; to keep the value in use, remove %s from %s; to apply it instead, run: %s",
+				a, won, places[won.source], a.name, a.layer, unset(won))
 		case overridden && won.source != SourceStatic:
-			warn(a, "%s is overridden by %s from %s; to remove that, run: %s", a, won, places[won.source], unset(won))
+			warn(a, "%s is overridden by %s from %s; if that is not intended, run: %s", a, won, places[won.source], unset(won))
 		case a.source == SourceStatic:
 		case known && strings.HasPrefix(a.name, "listener.name."):
 			if reason := merged.whyUnused(a.name, encrypted); reason != "" {

@@ -91,13 +91,28 @@ func TestDynamicWarnings(t *testing.T) {
 	want := []string{
 		"there is no listener OTHER",
 		"(did you mean num.partitions?); to remove it, run: sluice config set broker 7 --unset num.partitons",
-		"run: sluice config set broker --unset log.retention.ms",
+		"remove log.retention.hours from file; to apply it instead, run: sluice config set broker --unset log.retention.ms",
 	}
 	if got := l.DynamicWarnings(7, true); !slices.EqualFunc(got, want, hasText) {
 		t.Errorf("at the start: %v", got)
 	}
 	if got := l.DynamicWarnings(7, false); !slices.EqualFunc(got, want[:1], hasText) {
 		t.Errorf("after a change: %v", got)
+	}
+}
+
+func TestDynamicWarningsOfListenersAreBounded(t *testing.T) {
+	static, _, err := NewStatic()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	own := map[string]string{}
+	for i := range 2 * maxUnknownNames {
+		own[fmt.Sprintf("listener.name.l%d.ssl.keystore.location", i)] = "a"
+	}
+	if got := NewLayers(static, nil, own).DynamicWarnings(1, false); len(got) != maxUnknownNames {
+		t.Errorf("%d warnings", len(got))
 	}
 }
 

@@ -3,11 +3,13 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -63,4 +65,12 @@ func (b *Broker) ListIgnoredSetting(w config.Warning) {
 	reason, remedy, _ := strings.Cut(w.Text, "; ")
 	subject := samples.Subject{Kind: samples.SettingIgnored, Code: settingCode(cmp.Or(w.Key, reason))}
 	b.decisions.Add(samples.Decision{Subject: subject, Reason: reason, Remedy: remedy}, b.Clock)
+}
+
+// withoutHiddenSettings removes the decisions of ListIgnoredSetting, which quote values, unless the client may read those.
+func (r *Request) withoutHiddenSettings(all []samples.Decision) []samples.Decision {
+	if r.permits(acl.DescribeConfigs, acl.Cluster()) {
+		return all
+	}
+	return slices.DeleteFunc(all, func(d samples.Decision) bool { return d.Kind == samples.SettingIgnored && d.Resource == "" })
 }

@@ -44,7 +44,8 @@ func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
 		ext.Obstacles.Put(response, b.Obstacles(ctx))
 	}
 	if ext.Decisions.Has(request) {
-		ext.Decisions.Put(response, ext.DecisionList{Decisions: b.decisions.Visible(int32(b.NodeID), may), Denied: !may(acl.Cluster())})
+		visible := r.withoutHiddenSettings(b.decisions.Visible(int32(b.NodeID), may))
+		ext.Decisions.Put(response, ext.DecisionList{Decisions: visible, Denied: !may(acl.Cluster())})
 	}
 	if ext.Progress.Size(request) > maxProgressQuery {
 		return

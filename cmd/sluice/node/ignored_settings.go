@@ -1,7 +1,6 @@
 package node
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
@@ -13,7 +12,7 @@ import (
 type ignoredSettings struct {
 	mu       sync.Mutex
 	broker   *api.Broker // nil until start
-	reported []config.Warning
+	reported map[config.Warning]bool
 }
 
 func (s *ignoredSettings) start(b *api.Broker, logged []config.Warning) {
@@ -40,11 +39,12 @@ func (s *ignoredSettings) changed() {
 }
 
 func (s *ignoredSettings) reportLocked(atStart bool) {
-	current := s.broker.Config.Layers().DynamicWarnings(s.broker.NodeID, atStart)
-	for _, w := range current {
-		if !slices.Contains(s.reported, w) {
+	current := make(map[config.Warning]bool)
+	for _, w := range s.broker.Config.Layers().DynamicWarnings(s.broker.NodeID, atStart) {
+		if !s.reported[w] {
 			s.broker.ReportIgnoredSetting(w)
 		}
+		current[w] = true
 	}
 	s.reported = current
 }
