@@ -3,13 +3,21 @@ package operations
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 const formatFile, identityFile, membershipFile = "sluice.format", "meta.properties", "quorum.json"
+
+const firstNode = "--override=node.id=1"
+
+// namesOfTopics matches all files that tie a single node's directories to their topics.
+var namesOfTopics = []string{"LOCK", formatFile, identityFile, "*/partition.metadata", "__cluster_metadata-0/*"}
 
 // remove deletes the files of a stopped broker that match the patterns.
 func (s *rig) remove(broker int, patterns ...string) {
@@ -140,8 +148,9 @@ func TestRecoveryAfterACleanerOfOldFiles(t *testing.T) {
 			s.Sluice("produce sparse -p 1", "record")
 			s.Stop(1)
 			s.remove(1, append(old, "__cluster_metadata-0/*")...)
-			s.recoverFails("pass --adopt '*'", s.Path(1), "--yes")
-			s.recover("sparse-4 1 none any from 0 adopted t-0 1 0-99", s.Path(1), "--adopt", "*,other=renamed")
+			s.recoverFails("--override node.id=ID", s.Path(1), "--yes", "--adopt", "*")
+			s.recoverFails("pass --adopt '*'", s.Path(1), "--yes", firstNode)
+			s.recover("sparse-4 1 none any from 0 adopted t-0 1 0-99", s.Path(1), "--adopt", "*,other=renamed", firstNode)
 			s.Start(1)
 			s.Sluice("cluster confirm-settings")
 			s.Healthy()
@@ -149,5 +158,125 @@ func TestRecoveryAfterACleanerOfOldFiles(t *testing.T) {
 			s.Holds("t", 0, 110)
 			s.Holds("renamed", 0, 100)
 		})
+	})
+}
+
+func TestRemovedLockDoesNotHideABroker(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 1)
+		s.remove(1, "LOCK", formatFile, identityFile)
+		s.offline(false, "in use by a broker", "recover", s.Path(1), "--yes")
+		s.offline(false, "in use by a broker", "log", "survive", s.Path(1, "t-0"), "--yes")
+		s.offline(false, "in use by a broker", "log", "reset-wal", s.Path(1), "--yes")
+
+		s.Stop(1)
+		s.offline(true, "has no LOCK file, so make sure that it is stopped", "recover", s.Path(1), "--yes")
+		s.Start(1)
+		s.Holds("t", 0, 100)
+	})
+}
+
+func TestRemovedIDsKeepTheWriteAheadLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		topics    []string
+		left      int64 // bytes of the last append that reach each segment
+		ambiguous bool
+	}{
+		"the only topic":    {topics: []string{"t"}},
+		"a matching header": {topics: []string{"t", "u"}, left: 70},
+		"no evidence":       {topics: []string{"t", "u"}, ambiguous: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := emptySite(t, 1)
+				s.Sluice("topic create t -p 1")
+				s.Produce("t", 0, 5) // The first append only creates the write-ahead log.
+				time.Sleep(200 * time.Millisecond)
+				synced, err := os.Stat(s.Files(1, "t-0/*.log")[0])
+				s.Must(err)
+				kept := map[string]int64{"t": synced.Size()}
+
+				s.Produce("t", 5, 10)
+				for _, topic := range c.topics[1:] {
+					s.Sluice("topic create " + topic + " -p 1")
+					s.Produce(topic, 0, 10)
+				}
+				time.Sleep(200 * time.Millisecond) // The segments are written, but not yet synced.
+				s.Brokers[0].Kill()
+
+				var restores []func()
+				for _, topic := range c.topics {
+					s.Must(os.Truncate(s.Files(1, topic+"-0/*.log")[0], kept[topic]+c.left))
+					file := s.Path(1, topic+"-0", "partition.metadata")
+					content, err := os.ReadFile(file)
+					s.Must(err)
+					restores = append(restores, func() { s.Must(os.WriteFile(file, content, 0o600)) })
+				}
+				s.remove(1, namesOfTopics...)
+
+				if c.ambiguous {
+					for _, restore := range restores {
+						s.recoverFails("to TOPIC-0/partition.metadata", s.Path(1), "--yes", "--adopt", "*", firstNode)
+						restore()
+					}
+				}
+				s.recover("t-0 1 0-9", s.Path(1), "--adopt", "*", firstNode)
+				s.Start(1)
+				for _, topic := range c.topics {
+					s.Holds(topic, 0, 10)
+				}
+			})
+		})
+	}
+}
+
+func TestRemovedIDOfATieredTopicIsNotReplaced(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 1, append(site.NewStore(t).Settings(), "sluice.remote.upload.interval.ms=1000")...)
+		s.Sluice("topic create t -p 1 -c remote.storage.enable=true")
+		s.Produce("t", 0, 100)
+		s.Poll("an upload", func() bool { return len(s.Files(1, "t-0/*.remote")) > 0 })
+		s.Stop(1)
+		s.remove(1, namesOfTopics...)
+
+		before := fmt.Sprint(s.Files(1, "t-0*/*"))
+		s.offline(false, "use sluice cluster restore", "recover", s.Path(1), "--yes", "--adopt", "*", "--without-bucket", firstNode)
+		if after := fmt.Sprint(s.Files(1, "t-0*/*")); after != before {
+			t.Errorf("the files were %s, and are %s", before, after)
+		}
+	})
+}
+
+func TestRemovedIncarnationStillShowsAMember(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		s.servedBy(1, 0, 100)
+		s.Stop(1, 2, 3)
+		for n := 1; n <= 3; n++ {
+			s.remove(n, identityFile, membershipFile, "incarnation.json")
+			s.refusesToStart(n, "run `sluice recover ")
+		}
+
+		s.remove(3, "__cluster_metadata-0/replica.metadata")
+		s.recoverFails("--override node.id=ID", s.Path(3), "--yes")
+		s.recoverFails("has no such node", s.Path(3), "--yes", "--override=node.id=7")
+		s.offline(true, "done", "recover", "--yes", s.Path(1), s.Path(2), s.Path(3), "--override=node.id=3")
+		s.Start(1, 2, 3)
+		s.servedBy(3, 0, 100)
+
+		s.Stop(2)
+		s.remove(2, identityFile, membershipFile, "incarnation.json", "__cluster_metadata-0/*")
+		s.recoverFails("belongs to a broker of a cluster", s.Path(2), "--yes", "--adopt", "*", "--override=node.id=2")
+	})
+}
+
+func TestRemovedFilesNeedSluicesJournal(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, dir := &rig{site.Of(t)}, t.TempDir()
+		s.Must(os.Mkdir(filepath.Join(dir, "journal"), 0o750))
+		for _, name := range []string{"WiredTigerLog.1", "0000000000000001.wal"} {
+			s.Must(os.WriteFile(filepath.Join(dir, "journal", name), []byte("of another program"), 0o600))
+		}
+		s.recoverFails("is not a data directory", dir, "--yes", "--adopt", "*", firstNode)
 	})
 }

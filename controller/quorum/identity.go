@@ -187,11 +187,15 @@ func (id Identity) check(dir string, w wanted, img *meta.Image) error {
 }
 
 // Check refuses a data directory that belongs to another cluster or node than the configuration
-// asks for, before anything in it is opened. A directory without meta.properties passes.
+// asks for, before anything in it is opened. A directory without meta.properties passes,
+// unless it is that of a member and has no quorum.json either.
 func Check(fsys vfs.FS, dir string, s *config.Static) error {
 	id, err := readIdentity(fsys, dir)
-	if err != nil || id == nil {
+	if err != nil {
 		return err
+	}
+	if id == nil {
+		return checkUnidentified(fsys, dir)
 	}
 	return id.check(dir, wantedBy(s), meta.Empty())
 }

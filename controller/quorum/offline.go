@@ -48,7 +48,7 @@ func openStopped(fsys vfs.FS, dir string, id Identity) (d *Stopped, err error) {
 		return nil, err
 	}
 	d.file, err = readIncarnation(fsys, dir)
-	d.Member = d.Member || d.file.wasMember() // quorum.json may have been removed.
+	d.Member = d.Member || ranWithPeers(fsys, dir, d.file)
 	return d, err
 }
 

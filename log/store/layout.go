@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/wal"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -104,7 +105,8 @@ func formatRemoved(fsys vfs.FS, dir string) bool {
 		_, err := fsys.Stat(path.Join(dir, name))
 		return errors.Is(err, fs.ErrNotExist)
 	}
-	return isMissing(formatFile) && !isMissing(journalDir) && isMissing(formatFile+".import") && isMissing(formatFile+".repair")
+	return isMissing(formatFile) && isMissing(formatFile+".import") && isMissing(formatFile+".repair") &&
+		journal.Exists(fsys, path.Join(dir, journalDir))
 }
 
 // FormatRemoved reports whether Dir is a data directory of Sluice that has lost its format file. It needs FS.

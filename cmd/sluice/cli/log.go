@@ -65,3 +65,11 @@ func present(path string) error {
 	}
 	return err
 }
+
+// checkStopped precedes a change of a data directory. Unlike claim, it also finds a broker whose lock file was removed.
+func checkStopped(dir string) error {
+	if datadir.IsServed(dir) {
+		return failf(exitConflict, "%s is in use by a broker; stop the broker first", dir)
+	}
+	return nil
+}

@@ -41,6 +41,9 @@ func (e *env) logResetWAL(dir string, yes bool) error {
 		return err
 	}
 	defer d.Close()
+	if err := checkStopped(dir); err != nil {
+		return err
+	}
 	lock, err := claim(d.FS, dir)
 	if err != nil {
 		return err

@@ -79,6 +79,9 @@ func (e *env) logSurvive(dir string, yes bool) error {
 		return err
 	}
 	defer d.Close()
+	if err := checkStopped(data); err != nil {
+		return err
+	}
 	lock, err := claim(d.FS, dir)
 	if err != nil {
 		return err

@@ -153,14 +153,13 @@ func (r *recovery) openBucket() (closeIdle func(), err error) {
 	return closeIdle, err
 }
 
-// settings gives the ids of a new identity.
+// settings gives the ids that no file has any more.
 func (r *recovery) settings() (*config.Static, error) {
 	layers, err := r.layers(r.settingsFiles(), r.overrides)
 	if err != nil {
 		return nil, err
 	}
 
-	r.say("the node's and the cluster's id are lost; if the broker's settings name them, pass those with --properties or --override")
 	loaded, err := r.brokerConfig(layers, "")
 	return loaded.Static, err
 }
@@ -179,6 +178,9 @@ func (r *recovery) load(name string) error {
 			return err
 		}
 		r.opened = append(r.opened, opened)
+		if err := checkStopped(name); err != nil {
+			return err
+		}
 		r.say("verifying %s", name)
 		d, err := unclean.Open(datadir.FS(r.dataFS(opened), name), name, r.settings)
 		if errors.Is(err, vfs.ErrLocked) {
@@ -242,6 +244,12 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 	case r.dryRun:
 		r.say("would recover %s", strings.Join(what, "; "))
 	default:
+		for _, d := range r.dirs {
+			if !d.IsLocked() {
+				r.say("broker %d has no %s file, so make sure that it is stopped: this command cannot notice a broker of "+
+					"release 0.11 or older, or one on another machine", d.Survey.Broker, lockName)
+			}
+		}
 		if ok, err := r.confirm("recover", what, r.yes, false); !ok {
 			return err
 		}

@@ -34,6 +34,7 @@ type directories struct {
 	abort    context.CancelFunc // of a start that is still waiting
 	tasks    *task.Group
 	pin      io.Closer // nil until open, and on a simulated file system
+	served   io.Closer // nil if the directory could not be locked
 	openedAt time.Time
 	failure  atomic.Pointer[error]
 	// foreignWAL is true if wal/ in the data directory was on another volume at the start.
@@ -74,6 +75,9 @@ func (d *directories) open() error {
 		return fmt.Errorf("open the data directory: %w", err)
 	}
 	d.pin = pin
+	if err := d.markServed(); err != nil {
+		return err
+	}
 	d.openedAt = d.o.Machine.clock().Now()
 	d.walDevice = d.otherWALDevice()
 	d.foreignWAL = d.isWALForeign()
@@ -84,6 +88,19 @@ func (d *directories) open() error {
 		}
 		return clock.UntilTick(d.o.Machine.clock().Now(), pathCheckInterval)
 	})(0)
+	return nil
+}
+
+// markServed keeps other processes out even after LOCK is removed. While that file exists, the store's lock decides.
+func (d *directories) markServed() error {
+	_, err := d.o.machineFS.Stat(path.Join(d.o.Dir, "LOCK"))
+	if errors.Is(err, fs.ErrNotExist) && datadir.IsServed(d.o.Dir) {
+		return fmt.Errorf("lock %s: %w", d.o.Dir, vfs.ErrLocked)
+	}
+
+	if d.served, err = datadir.MarkServed(d.o.Dir); err != nil {
+		d.o.Logger.Debug("failed to lock the data directory itself, so only its lock file protects it", "error", err)
+	}
 	return nil
 }
 
@@ -232,6 +249,9 @@ func (d *directories) close(partsErr error) error {
 	}
 
 	defer d.pin.Close()
+	if d.served != nil {
+		defer d.served.Close()
+	}
 	if d.checkData() != nil {
 		return errors.New("the stop was not clean, because the path of the data directory leads elsewhere")
 	}

@@ -9,6 +9,7 @@
 //	3  root in another user's directory         CheckRoot                          a refusal if that user's broker uses it
 //	   a mount of /etc/fstab is missing         CheckMounts                        a refusal if unused, else a warning
 //	4  create and open it                       node/directories.go, vfs.OSFS.Pin  one descriptor from here on
+//	   a broker runs there without LOCK         IsServed                           a refusal; else MarkServed follows
 //	   wal/ is on another volume                node/directories.go                the write-ahead log is off
 //	5  the cluster's and the node's id          quorum.Check                       a refusal
 //	   the pairing with sluice.wal.dir          store.Options.CheckWALDir          a refusal

@@ -66,6 +66,9 @@ func (c container) load(own map[string]string) (Result, error) {
 // data returns the files of a directory that release 0.10 has written.
 func data(dir string) string { return fmt.Sprintf(" %[1]s/sluice.format %[1]s/%s ", dir, MarkerFile) }
 
+// cleaned returns what a cleaner of old files leaves of a directory, apart from segments.
+func cleaned(dir string) string { return " " + dir + "/journal/0000000000000001.wal=SLUICEWJ " }
+
 func kafkaData(dir string) string {
 	return fmt.Sprintf(" %[1]s/meta.properties %[1]s/orders-0/0.log ", dir)
 }
@@ -90,6 +93,8 @@ func TestDataDirectoryInAnImage(t *testing.T) {
 		"own data and more":      {container{mounts: usual, files: data(own) + data(usual)}, own, ""},
 		"own data and Kafka's":   {container{mounts: usual, files: data(own) + kafkaData(usual)}, own, ""},
 		"data at a volume's top": {container{mounts: "/bitnami/kafka", files: data("/bitnami/kafka")}, "/bitnami/kafka", ""},
+		"cleaned own data":       {container{mounts: usual, files: cleaned(own)}, own, ""},
+		"cleaned data":           {container{mounts: "/kafka", files: cleaned("/kafka") + kafkaData("/kafka")}, "/kafka", ""},
 		"data beside Kafka's": {
 			container{mounts: "/bitnami", files: data("/bitnami/kafka/new") + kafkaData("/bitnami/kafka/data")}, "/bitnami/kafka/new", "",
 		},

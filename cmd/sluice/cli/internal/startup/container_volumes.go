@@ -40,7 +40,7 @@ func (in Input) findDataDir() (string, error) {
 	table := read()
 
 	var ours []string // A default directory that is closed to this user counts, so that the start reports it.
-	if _, err := os.Stat(filepath.Join(in.DefaultDir, "sluice.format")); err == nil || errors.Is(err, fs.ErrPermission) {
+	if _, err := os.Stat(filepath.Join(in.DefaultDir, "sluice.format")); hasData(in.DefaultDir) || errors.Is(err, fs.ErrPermission) {
 		ours = append(ours, in.DefaultDir)
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -207,13 +208,18 @@ func Mark(dir string, worldReadable bool) error {
 }
 
 func isUsed(fsys vfs.FS, dir string) bool {
-	return slices.ContainsFunc([]string{"sluice.format", "meta.properties", MarkerFile}, func(name string) bool {
+	return formatRemoved(fsys, dir) || slices.ContainsFunc([]string{"sluice.format", "meta.properties", MarkerFile}, func(name string) bool {
 		_, err := fsys.Stat(filepath.Join(dir, name))
 		return err == nil
 	})
 }
 
-func hasData(dir string) bool { return exists(dir, "sluice.format") }
+// hasData recognizes Sluice's data as a broker's start does, even after a cleaner of old files has passed.
+func hasData(dir string) bool { return exists(dir, "sluice.format") || formatRemoved(vfs.OS(), dir) }
+
+func formatRemoved(fsys vfs.FS, dir string) bool {
+	return dir != "" && (&store.Options{FS: fsys, Dir: dir}).FormatRemoved()
+}
 
 func exists(dir, name string) bool {
 	_, err := os.Stat(filepath.Join(dir, name))

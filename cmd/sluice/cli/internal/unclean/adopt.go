@@ -90,11 +90,14 @@ func (p *Plan) forgottenTopics(byName map[string]kafkaproto.TopicID) ([]*forgott
 	topics := slices.SortedFunc(maps.Values(found), func(a, b *forgottenTopic) int {
 		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.id.String(), b.id.String()))
 	})
-	return topics, p.markWanted(topics, taken)
+	if err := p.markWanted(topics, taken); err != nil {
+		return nil, err
+	}
+	return topics, p.checkUnmatched(topics)
 }
 
 // idsByName gives a topic id to each directory that has lost its partition.metadata, unless the metadata knows its topic's
-// name. That is the id of the topic's other directories, or else one that every machine derives alike from the surveys.
+// name. That is the id of the topic's other directories or of its entries in a write-ahead log, or else derivedID.
 func (p *Plan) idsByName() map[string]kafkaproto.TopicID {
 	known := map[string]bool{meta.ClusterMetadata: true}
 	for _, a := range p.newest.Assignments {
@@ -118,11 +121,20 @@ func (p *Plan) idsByName() map[string]kafkaproto.TopicID {
 
 	ids := make(map[string]kafkaproto.TopicID)
 	for _, c := range nameless {
-		seed := sha256.Sum256(fmt.Append(nil, p.newest.Cluster, " ", p.newest.metadata().End, " ", c.Topic))
-		derived, _ := kafkaproto.NewTopicID(rand.NewChaCha8(seed)) // That source never fails.
-		ids[c.Directory] = cmp.Or(ofTopic[c.Topic], derived)
+		id := ofTopic[c.Topic]
+		for _, broker := range slices.Sorted(maps.Keys(p.surveys)) {
+			id = cmp.Or(id, p.surveys[broker].FormerIDs[c.Topic])
+		}
+		ids[c.Directory] = cmp.Or(id, p.derivedID(c.Topic))
 	}
 	return ids
+}
+
+// derivedID is a new topic id that every machine derives alike from the surveys.
+func (p *Plan) derivedID(topic string) kafkaproto.TopicID {
+	seed := sha256.Sum256(fmt.Append(nil, p.newest.Cluster, " ", p.newest.metadata().End, " ", topic))
+	id, _ := kafkaproto.NewTopicID(rand.NewChaCha8(seed)) // That source never fails.
+	return id
 }
 
 func (p *Plan) highestUnidentified(topic string) (highest int32) {
@@ -172,7 +184,7 @@ func (p *Plan) markWanted(topics []*forgottenTopic, taken map[string]bool) error
 // adopted without a request, because their settings are known.
 func (p *Plan) planForgotten(topics []*forgottenTopic, forced bool) {
 	for _, t := range topics {
-		if !t.wanted && (!forced || t.known == 0) {
+		if !t.wanted && (!forced || t.known == 0) || p.losesObjects(t) {
 			p.listForgotten(t)
 			continue
 		}
@@ -207,10 +219,15 @@ func (p *Plan) planForgotten(topics []*forgottenTopic, forced bool) {
 }
 
 func (p *Plan) listForgotten(t *forgottenTopic) {
+	losesObjects := p.losesObjects(t)
 	for _, n := range slices.Sorted(maps.Keys(t.copies)) {
 		s := Step{
 			Partition: kafkaproto.TopicPartition{Topic: t.name, Partition: n}.String(), Broker: -1, Deferred: true, Forgotten: true,
 			Note: fmt.Sprintf("not in the metadata (topic id %s); --adopt %s restores it", t.id, t.name),
+		}
+		if losesObjects {
+			s.Deferred = !t.wanted
+			s.Note = "it is in object storage under a topic id that is lost; restore its partition.metadata, or use sluice cluster restore"
 		}
 		for _, c := range t.copies[n] {
 			var offsets []salvage.Range

@@ -34,11 +34,11 @@ type Directory struct {
 	removed    removedFiles
 	settings   func() (*config.Static, error)
 	image      *meta.Image
-	names      map[kafkaproto.PartitionID]kafkaproto.TopicPartition // of the local partitions that the metadata knows
+	names      map[kafkaproto.PartitionID]kafkaproto.TopicPartition // of the local partitions that the metadata knows, or identifyKept
 }
 
 // Open runs the log recovery of a normal start in memory, and then verifies every batch. It changes no file.
-// It calls settings only for a single node that has lost both its identity and its metadata.
+// It calls settings only if no file says which node the directory belongs to.
 func Open(fsys vfs.FS, dir string, settings func() (*config.Static, error)) (*Directory, error) {
 	d := &Directory{fs: fsys, dir: dir, settings: settings}
 	var err error
@@ -81,6 +81,9 @@ func (d *Directory) Close() error {
 	}
 	return d.lock.Close()
 }
+
+// IsLocked is false for a directory without a lock file, until the first change.
+func (d *Directory) IsLocked() bool { return d.lock != nil }
 
 func (d *Directory) takeLock() error {
 	if d.lock != nil {
@@ -141,7 +144,7 @@ func (d *Directory) survey(s *store.Store) error {
 			`(see "Recovery below level 5" in "sluice docs reference/changelog")`, level)
 	}
 	if d.removed.identity {
-		if err := c.Identify(d.image, d.settings); err != nil {
+		if err := c.Identify(d.image, log.Replica, d.settings); err != nil {
 			return err
 		}
 	}
@@ -159,10 +162,13 @@ func (d *Directory) survey(s *store.Store) error {
 		Member: c.Member, Retired: c.Retired(), Level: level, JournalLost: s.JournalLost(),
 		Copies: map[string]salvage.Copy{metadata.String(): log},
 	}
-	if err := d.surveyPartitions(s); err != nil {
+	if err := d.surveyUnidentified(); err != nil {
 		return err
 	}
-	if err := d.surveyUnidentified(); err != nil {
+	if err := d.identifyKept(s); err != nil {
+		return err
+	}
+	if err := d.surveyPartitions(s); err != nil {
 		return err
 	}
 	err = d.weighEarlierMetadata(s)

@@ -37,6 +37,10 @@ type Survey struct {
 	Others []salvage.Copy `json:"other_copies,omitempty"`
 	// Unidentified has, by topic, the highest partition whose directory lacks a partition.metadata. Others omits the empty ones.
 	Unidentified map[string]int32 `json:"unidentified,omitempty"`
+	// FormerIDs has the ids that the write-ahead log shows for such topics, if the metadata has forgotten them.
+	FormerIDs map[string]kafkaproto.TopicID `json:"former_ids,omitempty"`
+	// Unmatched are the partitions that have entries in the write-ahead log, which may belong to any other such topic.
+	Unmatched []kafkaproto.PartitionID `json:"unmatched,omitempty"`
 	// JournalLost means that the logs may have lost their ends unnoticed.
 	JournalLost bool `json:"journal_lost,omitempty"`
 	// Level is the feature level of the data directory.
