@@ -203,6 +203,7 @@ func TestRemovedIDsKeepTheWriteAheadLog(t *testing.T) {
 				}
 				time.Sleep(200 * time.Millisecond) // The segments are written, but not yet synced.
 				s.Brokers[0].Kill()
+				time.Sleep(time.Minute) // In a bubble, a killed broker holds the directory's own lock until its code has ended.
 
 				var restores []func()
 				for _, topic := range c.topics {

@@ -66,9 +66,9 @@ func present(path string) error {
 	return err
 }
 
-// checkStopped precedes a change of a data directory. Unlike claim, it also finds a broker whose lock file was removed.
+// checkStopped precedes a change of a data directory. It finds a broker whose lock file was removed.
 func checkStopped(dir string) error {
-	if datadir.IsServed(dir) {
+	if _, missing := os.Stat(filepath.Join(dir, lockName)); missing != nil && datadir.IsServed(dir) {
 		return failf(exitConflict, "%s is in use by a broker; stop the broker first", dir)
 	}
 	return nil

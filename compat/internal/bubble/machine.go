@@ -123,7 +123,7 @@ func copyChanges(from, to vfs.FS, dir string) error {
 	}
 	changed := false
 	for _, e := range have {
-		if !contains(want, e) {
+		if !contains(want, e) && e.Name() != "LOCK" { // Without it, the killed broker's lock on the directory would count.
 			changed, err = true, cmp.Or(err, to.RemoveAll(filepath.Join(dir, e.Name())))
 		}
 	}
