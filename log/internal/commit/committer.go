@@ -351,9 +351,9 @@ func (c *Committer) Read() Reading {
 	return c.meter.read(c.o.Clock.Steady())
 }
 
-// SampleOtherWork takes the bytes of the broker's reads from the disk and of its copies so far, and those of a running
+// SampleOtherWork takes the bytes of the broker's reads from the disk and of its copies so far, and the time of a running
 // checkpoint. It is called about once a second.
-func (c *Committer) SampleOtherWork(bytes, checkpoint int64) {
+func (c *Committer) SampleOtherWork(bytes int64, checkpoint time.Duration) {
 	c.metering.Lock()
 	defer c.metering.Unlock()
 

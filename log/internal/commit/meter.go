@@ -91,13 +91,13 @@ type otherWork struct {
 	bytes                 int64
 	rate                  float64 // in bytes per second, over the last few samples
 	sampledAt, advancedAt time.Duration
-	// checkpoint is the size of the running one, and ahead that of the largest during the current round.
-	checkpoint, ahead int64
+	// checkpoint is the time that the running one needs, and ahead that of the longest during the current round.
+	checkpoint, ahead time.Duration
 	beforeRound       int64 // bytes when that began
 }
 
 // sample takes the total so far, about once a second.
-func (o *otherWork) sample(now time.Duration, bytes, checkpoint int64) {
+func (o *otherWork) sample(now time.Duration, bytes int64, checkpoint time.Duration) {
 	if o.sampled && now > o.sampledAt {
 		o.rate += (float64(bytes-o.bytes)/(now-o.sampledAt).Seconds() - o.rate) / 2
 	}
@@ -300,9 +300,7 @@ func (m *meter) read(now time.Duration) Reading {
 		secondsPerByte = m.seconds / m.bytes
 	}
 	seconds := float64(m.appended-m.appendedBefore) * secondsPerByte
-	if r.Saturated && m.window.rate > 0 { // A checkpoint writes no more than the rounds did, at a rate that only a full disk shows.
-		seconds += float64(m.other.ahead) / m.window.rate / 2
-	}
+	seconds += m.other.ahead.Seconds() / 2 // The zeros that show its rate have shared the disk with the rounds.
 	r.Expected = time.Duration(min(seconds, time.Hour.Seconds()) * float64(time.Second))
 	return r
 }

@@ -303,16 +303,17 @@ func TestOtherWorkExplainsALongRoundOnlyOnABusyDisk(t *testing.T) {
 	}
 }
 
-func TestCheckpointDelaysARoundOnlyOnAFullDisk(t *testing.T) {
-	for took, delays := range map[time.Duration]bool{time.Millisecond: false, 250 * time.Millisecond: true} {
-		m := newMetered()
-		m.run(40, 512<<10, took)
-		m.start(1000)
-		m.other.sample(m.now, 0, 16<<20)
-		m.other.sample(m.now+time.Second, 0, 0)
+func TestCheckpointDelaysOnlyTheRoundsBesideIt(t *testing.T) {
+	m := newMetered()
+	m.start(0)
+	m.other.sample(m.now, 0, 8*time.Second)
+	m.other.sample(m.now+time.Second, 0, 0)
+	if got := m.read(m.now + time.Second).Expected; got != 4*time.Second {
+		t.Errorf("the round is expected to take %v", got)
+	}
 
-		if got := m.read(m.now + time.Second).Expected; (got > 3*time.Second) != delays {
-			t.Errorf("after rounds of %v, the next is expected to take %v", took, got)
-		}
+	m.start(0)
+	if got := m.read(m.now + time.Second).Expected; got != 0 {
+		t.Errorf("the next round is expected to take %v", got)
 	}
 }

@@ -127,8 +127,8 @@ func (l *Log) retire(f *file) error {
 	l.load.growing.Store(l.isOutgrown(f))
 	defer l.load.growing.Store(false)
 	defer l.allowed.set(0)
-	l.retiringBytes.Store(f.used())
-	defer l.retiringBytes.Store(0)
+	l.checkpointTime.Store(int64(l.maintenance.perMiB) * (f.used() >> 20))
+	defer l.checkpointTime.Store(0)
 
 	segments := f.sortedSegments()
 	filledIn := l.o.Clock.Now().Sub(f.since)
@@ -206,6 +206,7 @@ func (f *file) sortedSegments() []Segment {
 // steady load writes no zeros.
 func (l *Log) prepare(f *file, size int64) error {
 	f.zeroed = &l.zeroed
+	began, zeroedBefore := l.o.Clock.Steady(), l.zeroed.Load()
 	l.maintenance.generation++
 	err := errors.Join(f.writeHeader(l.maintenance.generation, l.o.MayCompress != nil && l.o.MayCompress()),
 		f.zero(f.end, min(f.staleEnd, size)), f.zero(f.size, size))
@@ -217,6 +218,9 @@ func (l *Log) prepare(f *file, size int64) error {
 	}
 	if err := errors.Join(f.Sync(), l.o.Pair.Advance()); err != nil {
 		return err
+	}
+	if zeroedMiB := (l.zeroed.Load() - zeroedBefore) >> 20; zeroedMiB > 0 {
+		l.maintenance.perMiB = (l.o.Clock.Steady() - began) / time.Duration(zeroedMiB)
 	}
 	l.size.Add(size - f.size)
 	l.mu.Lock()

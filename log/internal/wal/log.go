@@ -107,7 +107,7 @@ type Syncs struct {
 // Log is a write-ahead log. One goroutine at a time calls Add, Commit and Discard.
 type Log struct {
 	commits, written, saved, checkpoints, overflows, size atomic.Int64 // see Stats
-	zeroed, retiringBytes                                 atomic.Int64
+	zeroed, checkpointTime                                atomic.Int64
 
 	o          Options
 	wake, stop chan struct{}
@@ -121,6 +121,7 @@ type Log struct {
 	maintenance struct {
 		ioMutex
 		generation uint64
+		perMiB     time.Duration // of the last zeros of at least that size, or 0
 		perSegment time.Duration // in the last checkpoint of more than queueSegments, or 0
 		retryAt    time.Time     // of creating a file
 	}

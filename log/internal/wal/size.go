@@ -80,9 +80,11 @@ func (l *Log) isOutgrown(f *file) bool {
 // Growing reports whether a file is being enlarged. The cost of a commit round then says nothing about the log.
 func (l *Log) Growing() bool { return l.load.growing.Load() || l.load.extending.Load() }
 
-// OtherWork returns the bytes that have been written to enlarge or erase the files, and the most that the running
-// checkpoint has to write.
-func (l *Log) OtherWork() (zeroed, checkpoint int64) { return l.zeroed.Load(), l.retiringBytes.Load() }
+// OtherWork returns the bytes that have been written to enlarge or erase the files, and how long the running checkpoint may
+// fill the disk's queue. Those zeros show the disk's rate, which the small commits of a throttled volume do not.
+func (l *Log) OtherWork() (zeroed int64, checkpoint time.Duration) {
+	return l.zeroed.Load(), time.Duration(l.checkpointTime.Load())
+}
 
 // busyWithin is the time within which f fills up under a load that leaves no time to sync its segments one by one.
 func (f *file) busyWithin() time.Duration {
