@@ -56,6 +56,22 @@ func TestRestoredTopicThatIsDeletedAgainComesBack(t *testing.T) {
 	})
 }
 
+// Compaction leaves the start of a log, so the broker cannot tell whether the restored records are still there.
+func TestRepeatedRestoreIsRefusedOnceCompactionRuns(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		r.Sluice("topic create state -p 1 -c cleanup.policy=compact")
+		r.Sluice("produce -K : state", "ada:1", "bob:2")
+		r.awaitBackedUp(map[string]int64{"state-0": 2})
+		r.Sluice("topic delete state --yes")
+		r.Sluice("topic restore state --yes")
+		r.Expect(0, "restored already", "topic restore state --yes")
+
+		r.Sluice(confirm + "state")
+		r.Expect(4, "exists, and was restored from backup .* --as", "topic restore state --yes")
+	})
+}
+
 // Uploads are paused, so the last records of each topic are not in the bucket.
 func TestTopicRestoreListsWhatWasNotUploaded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
@@ -97,6 +98,9 @@ func (s *Service) repeats(ctx context.Context, img *meta.Image, r *meta.TopicRes
 	if len(r.Seeds) == 0 || !sameOptions(r, req) || !from.isOf(img, r) { // A restore of the cluster drops the seeds.
 		return false
 	}
+	if mayCompact(img.TopicByID(r.ID)) {
+		return false
+	}
 
 	live := s.exchangeProgress(ctx, img, nil)
 	for n, seed := range r.Seeds {
@@ -105,4 +109,9 @@ func (s *Service) repeats(ctx context.Context, img *meta.Image, r *meta.TopicRes
 		}
 	}
 	return true
+}
+
+// mayCompact reports whether a restored topic can lose records without a change of its start. It takes nil.
+func mayCompact(t *meta.Topic) bool {
+	return t != nil && strings.Contains(t.Config["cleanup.policy"], "compact") && t.Config[config.CleanupSuspendedKey] != "true"
 }
