@@ -77,7 +77,7 @@ func (w *world) restoreCopies() {
 		kept := w.parse(w.Try("consume -e -J --read-committed " + t.name))
 		w.do("topic alter " + name + " -c " + config.ProtectionKey + "=false")
 		w.deleteTopic(name)
-		w.do("topic restore --cancel")
+		w.do("topic restore --cancel --yes")
 
 		w.requireCopy(t, report, copied, kept)
 		found += len(copied)

@@ -4,6 +4,7 @@ package tiering
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,7 +70,7 @@ func (r *rig) pauseThroughKills(voters []*cluster.Broker) {
 	r.Sluice("topic restore unwanted --dry-run")
 
 	cleared := r.Problem("purges_paused")
-	r.Expect(0, "stay paused for the restore of another topic", "topic restore unwanted --cancel")
+	r.Expect(0, "withdrawn from the pause\n.*stay paused for the restore of another topic", "topic restore unwanted --cancel")
 	r.Expect(0, "have resumed", resumePurges)
 	cleared()
 	r.awaitPurged(unwanted)
@@ -92,5 +93,29 @@ func TestEraseCheckNamesThePause(t *testing.T) {
 		if files := r.filesWith("secret"); len(files) > 0 {
 			t.Errorf("the value is still in %v", files)
 		}
+	})
+}
+
+func TestMistypedRestoreKeepsTheObjects(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, shortDelay, tieredByDefault)
+		r.Produce("orders", 0, 10)
+		r.awaitBackedUp(map[string]int64{"orders-0": 10})
+		id := r.partition("orders").Topic
+		r.Sluice(resumePurges)
+		r.Sluice("topic delete orders --yes")
+
+		for _, words := range []string{"orders --unknown", "a/b --yes"} {
+			r.Expect(2, "has not paused the purges", "topic restore "+words)
+		}
+		for _, words := range []string{"--backup -10m", "other --as copy", "--suffix " + strings.Repeat("x", 249)} {
+			r.Expect(2, "paused until", "topic restore orders "+words)
+		}
+		r.Expect(2, "would resume the purges .* pass --yes", "topic restore --cancel")
+
+		time.Sleep(time.Minute)
+		r.Expect(0, "warning: the purges are paused", "remote prune --dry-run --topic-id="+id.String())
+		r.Sluice("topic restore orders --yes")
+		r.Holds("orders", 0, 10)
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 // The first topic is older than any backup that the delete delay alone would keep in the choices.
@@ -156,5 +157,53 @@ func TestRedriveFindsRecordsAfterARestore(t *testing.T) {
 		r.Expect(3, "deleted and created again", "redrive dlq.events")
 		r.Sluice("redrive dlq.events --skip-missing")
 		r.Expect(0, "^0\n1\n2\nother\n0\n1\n2\n$", "consume events -e -q --read-committed")
+	})
+}
+
+func TestRestoreClosesATopicWhoseACLsWereDeletedWithIt(t *testing.T) {
+	for open, name := range map[string]string{"false": "pay2", "true": "pay"} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				issuer := site.NewIssuer(t)
+				r := start(t, 1, append(issuer.Settings(), keepObjects, tieredByDefault, withAuthorizer, "super.users=User:admin",
+					"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER",
+					"allow.everyone.if.no.acl.found="+open)...)
+				r.Site = r.As(issuer, "admin")
+				r.Sluice("acl create --principal alice --principal bob --operation read --topic " + map[string]string{"false": "*", "true": "pay"}[open])
+				r.Sluice("acl create --principal bob --operation all --deny --topic pay")
+				r.Produce("pay", 0, 3)
+				r.awaitBackedUp(map[string]int64{"pay-0": 3})
+				r.Sluice("topic delete pay --yes")
+				r.Sluice("acl delete --topic pay --yes")
+
+				line := "topic restore pay --yes --as " + name
+				if created := site.JSON[restore.Report](r.Site, line).CreatedACLs; !strings.Contains(strings.Join(created, " "), `Deny "User:bob"`) {
+					t.Errorf("created_acls is %q", created)
+				}
+				r.Expect(0, `changed: ACLs of the old topic that were deleted .*Deny "User:bob".*\nchanged: ACLs that close`, line)
+				r.As(issuer, "alice").Holds(name, 0, 3)
+				r.As(issuer, "bob").Expect(5, "", "consume -e "+name)
+			})
+		})
+	}
+}
+
+func TestTopicRestoreListsEveryPartition(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault)
+		r.Sluice("topic create wide -p 60")
+		r.Sluice("produce wide -p 0", "a")
+		r.Await(`(?m)^\d+ .* 0:0-1,`, "topic restore wide --dry-run")
+		r.Sluice("topic delete wide --yes")
+
+		for _, flag := range []string{"--dry-run", "--yes"} {
+			r.Expect(0, `not restored: .*, wide-59 \(offsets from 0\)\n`, "topic restore wide "+flag)
+		}
+
+		r.Expect(0, "retention and compaction wait", "topic restore wide --yes")
+		r.Sluice(confirm + "wide")
+		if out := r.Expect(0, "restored already", "topic restore wide --yes"); strings.Contains(out, "compaction wait") {
+			t.Errorf("the suspension has ended, but the output is:\n%s", out)
+		}
 	})
 }

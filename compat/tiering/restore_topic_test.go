@@ -24,7 +24,7 @@ const (
 	withAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 	shortDelay     = "sluice.remote.delete.delay.ms=10000"
 	confirm        = "topic alter -c sluice.cleanup.suspended=false "
-	resumePurges   = "topic restore --cancel"
+	resumePurges   = "topic restore --cancel --yes"
 )
 
 // records returns the committed records of a topic with their partitions, offsets and times, sorted.

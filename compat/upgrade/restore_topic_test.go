@@ -39,3 +39,21 @@ func TestTopicRestoreAfterAnUpgrade(t *testing.T) {
 	f.Expect(0, `^4\n`, "consume orders -g billing -n 1 -q")
 	f.Expect(0, "restored already", "topic restore orders --yes")
 }
+
+// Release 0.11 neither closes a copy nor has a pause to end.
+func TestTopicRestoreBeforeAnUpgrade(t *testing.T) {
+	t.Parallel()
+	s := site.New(t, 1, cluster.Options{Binary: cluster.BinaryOfRelease(t, released(t)[firstWithTopicRestore-1]), Overrides: []string{
+		"sluice.remote.url=file://" + t.TempDir(), "sluice.remote.owner.interval.ms=1000", "sluice.remote.upload.interval.ms=500",
+		"sluice.http.listeners=",
+	}})
+	s.Start()
+
+	s.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
+	s.Produce("orders", 0, 10)
+	s.Await(`(?m)^\d+ .* 0:0-10$`, "topic restore orders --dry-run")
+	s.Sluice("topic delete orders --yes")
+
+	s.Expect(0, "warning: .*does not close a copy", "topic restore orders --as copy --yes")
+	s.Expect(1, "finish the upgrade first", "topic restore --cancel --yes")
+}

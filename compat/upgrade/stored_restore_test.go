@@ -30,7 +30,8 @@ func writeRestored(d *deployment) {
 func checkRestored(d *deployment) {
 	d.Holds("revived", 0, 10)
 	d.Expect(0, ` true +topic`, "config get topic revived sluice.cleanup.suspended")
-	d.Expect(4, "was restored from backup", "topic restore revived --yes")
+	d.Expect(0, "restored already", "topic restore revived --yes")
+	d.Expect(0, "have resumed", "topic restore --cancel --yes")
 }
 
 func resumeRestored(d *deployment) {

@@ -273,6 +273,7 @@ func (e *env) remotePruneTopics(ctx context.Context, c *client, topicIDs []strin
 		return nil
 	}
 
+	e.warnOfPause(ctx, c)
 	if ok, err := e.confirmWith("No earlier backup can then restore those records. ", "delete", what, yes, dryRun); !ok {
 		return err
 	}

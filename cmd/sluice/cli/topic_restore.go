@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
@@ -22,7 +24,8 @@ const shownRanges = 3
 
 const (
 	chooseBackup = "topic %s exists; choose a backup from before the mistake, and pass it with --backup and --as"
-	resumePurges = "sluice topic restore --cancel"
+	resumePurges = "sluice topic restore --cancel --yes"
+	notPaused    = "%w; this command has not paused the purges"
 )
 
 type topicRestoreFlags struct {
@@ -47,14 +50,14 @@ The default backup is the newest one from before the topic's deletion. For a top
 the backups with the offsets that each brings back.
 
 Under a new name, the groups keep their positions in the live topic, and get those of the backup in the new one.
-ACLs close the new name to those who may not read the old one.
+ACLs close the new topic to those who may not read the old one.
 Retention and compaction of the new topic wait until you set its sluice.cleanup.suspended to false.
 See "sluice docs backup-and-migration/backup".`,
 		Example: `  sluice topic restore orders payments --yes
   sluice topic restore orders --dry-run
   sluice topic restore orders --backup 2026-12-27T09:15:00Z --as orders-restored
   sluice topic restore orders --cancel   # undo its running restore
-  sluice topic restore --cancel          # resume the purges`,
+  sluice topic restore --cancel          # resume the purges of all topics, after a prompt`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if o.cancel {
 				return nil
@@ -76,24 +79,17 @@ See "sluice docs backup-and-migration/backup".`,
 	f.BoolVar(&o.cancel, "cancel", false, "undo a restore that has not finished; if there is none, resume the purges")
 	outputFlag(cmd, &o.form, formTable)
 
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		if err := o.check(f.Changed, len(args)); err != nil {
-			return err
-		}
-		topics, err := o.topics(args)
-		if err != nil {
-			return err
-		}
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return fmt.Errorf(notPaused, flagError(cmd, err)) })
 
-		choice, err := e.parseBackup(o.backup, o.dryRun)
-		if err != nil {
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		topics, err := e.topicsToRestore(&o, f.Changed, args)
+		switch {
+		case err != nil && o.cancel:
 			return err
-		}
-		for _, t := range topics {
-			t.req.Backup = choice.sequence
-			if choice.byTime {
-				t.req.TimeMs = max(choice.timeMs, 1)
-			}
+		case err != nil:
+			return e.pauseDespite(err, args)
+		case len(topics) == 0:
+			return e.endPause(o.yes)
 		}
 
 		return e.adminFor(0, func(_ context.Context, c *client) error {
@@ -104,6 +100,76 @@ See "sluice docs backup-and-migration/backup".`,
 		})
 	}
 	return cmd
+}
+
+// topicsToRestore fails only with usage errors.
+func (e *env) topicsToRestore(o *topicRestoreFlags, given func(flag string) bool, names []string) ([]*restoredTopic, error) {
+	if err := o.check(given, len(names)); err != nil {
+		return nil, err
+	}
+	topics, err := o.topics(names)
+	if err != nil {
+		return nil, err
+	}
+
+	choice, err := e.parseBackup(o.backup, o.dryRun)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range topics {
+		t.req.Backup = choice.sequence
+		if choice.byTime {
+			t.req.TimeMs = max(choice.timeMs, 1)
+		}
+	}
+	return topics, nil
+}
+
+// pauseDespite pauses the purges after a usage error, because the deadline may pass while the operator corrects it.
+func (e *env) pauseDespite(usage error, names []string) error {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return meta.CheckTopicName(name) != nil })
+	if len(names) == 0 {
+		return fmt.Errorf(notPaused, usage)
+	}
+
+	var paused bool
+	var untilMs int64
+	_ = e.adminFor(0, func(_ context.Context, c *client) error { // The corrected command reports any other failure.
+		for _, name := range names {
+			report, err := e.topicRestoreRequest(c, restore.Request{Topic: name}, restore.HoldTopic)
+			if err != nil && codeOf(err) == exitUnreachable {
+				return err
+			}
+			paused = paused || err == nil
+			untilMs = max(untilMs, report.PausedUntilMs)
+		}
+		return nil
+	})
+	if !paused {
+		return fmt.Errorf(notPaused, usage)
+	}
+
+	e.sayPause(untilMs)
+	return usage
+}
+
+// endPause asks first, because an unset shell variable in place of the topic also leads here.
+func (e *env) endPause(yes bool) error {
+	what := []string{"the purges of all deleted topics and records, also if another user has paused them"}
+	if ok, err := e.confirmWith("Records past their deadline can then no longer be restored. ", "resume", what, yes, false); !ok {
+		return err
+	}
+
+	return e.adminFor(0, func(_ context.Context, c *client) error {
+		report, err := e.restoreRequest(c, restore.Request{Action: restore.CancelTopic})
+		switch {
+		case err == nil:
+			e.sayCancelled(report)
+		case codeOf(err) == exitUsage: // An older broker rejects the empty name, or the action.
+			return failf(exitFailed, "--cancel without a topic needs brokers of release 0.12 or later; finish the upgrade first")
+		}
+		return err
+	})
 }
 
 func (o *topicRestoreFlags) check(given func(flag string) bool, topics int) error {
@@ -148,10 +214,6 @@ func (o *topicRestoreFlags) topics(names []string) (all []*restoredTopic, err er
 }
 
 func (e *env) cancelTopicRestores(c *client, topics []*restoredTopic) (failures error) {
-	if len(topics) == 0 {
-		topics = []*restoredTopic{{}}
-	}
-
 	var last restore.Report
 	for _, t := range topics {
 		report, err := e.topicRestoreRequest(c, t.req, restore.CancelTopic)
@@ -160,12 +222,23 @@ func (e *env) cancelTopicRestores(c *client, topics []*restoredTopic) (failures 
 			continue
 		}
 
-		if !report.Released {
+		switch {
+		case report.Released:
+			e.say("no restore of topic %s is running, so its requests were withdrawn from the pause", t.req.Topic)
+		case report.PausedUntilMs != 0:
+			e.say("cancelled the restore of topic %s; its objects stay for another one, unless you repeat this command", t.Name)
+		default:
 			e.say("cancelled the restore of topic %s", t.Name)
 		}
 		last = report
 	}
 
+	e.sayCancelled(last)
+	return failures
+}
+
+// sayCancelled says what a cancellation has left of the pause.
+func (e *env) sayCancelled(last restore.Report) {
 	switch {
 	case last.StillPaused:
 		e.say("the purges stay paused for the restore of another topic; to resume them, run %q", resumePurges)
@@ -174,7 +247,6 @@ func (e *env) cancelTopicRestores(c *client, topics []*restoredTopic) (failures 
 	default:
 		e.sayPause(last.PausedUntilMs)
 	}
-	return failures
 }
 
 // sayPause takes 0 if no broker has reported a pause.
@@ -254,3 +326,17 @@ func writeChoices(w io.Writer, r restore.Report, color bool) {
 }
 
 func secondsText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+
+// warnOfPause is for a command that deletes objects although the purges are paused.
+func (e *env) warnOfPause(ctx context.Context, c *client) {
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+
+	health, _ := cluster.Health(ctx, c.service())
+	for _, p := range health.Warnings {
+		if p.Kind == "purges_paused" {
+			e.warn("the purges are paused because a user has asked to restore a topic, but this command does not wait for that")
+			return
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
@@ -188,6 +189,10 @@ func (r *restoreRun) start(t *restoredTopic) {
 	} else {
 		r.e.say("restoring topic %s from backup %d", t.Name, t.Backup.Sequence)
 	}
+
+	if t.Name != t.req.Topic && t.PausedUntilMs == 0 {
+		r.e.warn("the broker may be of release 0.11, which does not close a copy; if you use ACLs, check who may read topic %s", t.Name)
+	}
 }
 
 func (r *restoreRun) follow(t *restoredTopic) {
@@ -195,7 +200,10 @@ func (r *restoreRun) follow(t *restoredTopic) {
 	req.Action = restore.DescribeTopic
 	req.TopicID = t.TopicID
 
+	created := t.CreatedACLs // Only the start reports them.
 	t.Report, t.err = r.e.followRestore(r.c, req, t.Report)
+	t.CreatedACLs = created
+
 	switch {
 	case t.err != nil && codeOf(t.err) != exitNotFound:
 		t.err = fmt.Errorf("the restore has not finished; the cluster keeps trying, and this command can be repeated: %w", t.err)
@@ -234,13 +242,22 @@ func (r *restoreRun) finish() error {
 
 	for _, t := range r.pending() {
 		switch {
-		case t.Stage == restore.Done:
+		case t.Stage == restore.Done && r.mayBeSuspended(t.Name):
 			r.e.say(`retention and compaction wait: check the settings, then run "sluice topic alter %s -c %s=false"`, t.Name, config.CleanupSuspendedKey)
 		case t.Backup.Sequence == 0:
 			r.e.say(chooseBackup, t.req.Topic)
 		}
 	}
 	return errors.Join(r.failures(), err)
+}
+
+// mayBeSuspended is false if the operator is known to have ended the suspension of a topic's cleanup.
+func (r *restoreRun) mayBeSuspended(topic string) bool {
+	ctx, cancel := service.Optional(r.e.ctx)
+	defer cancel()
+
+	values, _ := settings.Values(ctx, r.c.service(), []settings.Resource{settings.Topic(topic)}, config.CleanupSuspendedKey)
+	return values[topic] != "false"
 }
 
 func (r *restoreRun) write(w io.Writer) {

@@ -52,7 +52,7 @@ func TestTopicRestoreKeepsObjectsAtItsPrompt(t *testing.T) {
 			}
 		}
 
-		f.ok("", words("topic restore --cancel")...)
+		f.ok("", words("topic restore --cancel --yes")...)
 		f.ok("", words("topic delete deleted --yes")...)
 		f.ok("", words("topic trim trimmed late declined --to end --yes")...)
 		answers := map[string]func(string) (int, string){}

@@ -221,7 +221,7 @@ var sections = []struct {
 			Remedy: "Check its retention, and set that setting to `false`."},
 		{Name: "purges_paused", Severity: Warning, Readers: Public, Page: "backup-and-migration/backup",
 			Cause:  "Since a `sluice topic restore`, the bucket keeps the objects of deleted and trimmed records, and erasures wait.",
-			Remedy: "Wait until the time that it names, or run `sluice topic restore --cancel`."},
+			Remedy: "Wait until the time that it names, or run `sluice topic restore --cancel --yes`."},
 		{Name: "restore_running", Severity: Error, Readers: Public, Page: "backup-and-migration/backup", Blocks: OwnRestart,
 			Cause:  "A [restore](../backup-and-migration/backup.md) is in progress. Any client may see this.",
 			Remedy: "Wait; `sluice cluster restore` shows its progress."},

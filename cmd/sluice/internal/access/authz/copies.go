@@ -7,14 +7,34 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
-// ClosingACLs returns the ACLs that a copy of a topic needs under another name, so that no login may read the copy unless
-// it may read the original. Every ACL is for that name alone.
+// ClosingACLs returns the ACLs that a copy of a topic needs under a name, so that no login may read the copy unless it may
+// read the original, both now and by the earlier ACLs, which may be nil. Every ACL is for that name alone.
 //
 // The groups of users are not known, and a Deny has no exceptions. So the ACLs can also close the copy to a reader of the
 // original: one who reads that through another principal, or from fewer hosts.
-func (a *Authorizer) ClosingACLs(original, name string) (closing []acl.Binding) {
+func (a *Authorizer) ClosingACLs(original, name string, earlier *acl.Set) []acl.Binding {
 	policy, set := a.current()
-	ofOriginal, ofCopy := topicACLs(set, original), topicACLs(set, name)
+	ofCopy := topicACLs(set, name)
+
+	closing := closeCopy(policy, topicACLs(set, original), ofCopy, name)
+	if a == nil || earlier == nil {
+		return closing
+	}
+	return slices.Concat(closing, closeCopy(policy, topicACLs(earlier, original), slices.Concat(ofCopy, closing), name))
+}
+
+// DeletedACLs returns the earlier ACLs of a topic that no longer exist. It returns none unless ACLs are enforced.
+func (a *Authorizer) DeletedACLs(topic string, earlier *acl.Set) []acl.Binding {
+	if a == nil || earlier == nil {
+		return nil
+	}
+
+	_, set := a.current()
+	now := topicACLs(set, topic)
+	return slices.DeleteFunc(topicACLs(earlier, topic), func(b acl.Binding) bool { return slices.Contains(now, b) })
+}
+
+func closeCopy(policy acl.Policy, ofOriginal, ofCopy []acl.Binding, name string) (closing []acl.Binding) {
 	add := func(b acl.Binding) {
 		b.Pattern = acl.Literal
 		b.Name = name

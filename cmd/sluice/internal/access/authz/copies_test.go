@@ -57,11 +57,11 @@ func TestClosingACLs(t *testing.T) {
 		old := New(settings, func() *acl.Set { return before }, nil)
 
 		after := before
-		for _, b := range old.ClosingACLs(originalName, copyName) {
+		for _, b := range old.ClosingACLs(originalName, copyName, nil) {
 			after = after.With(b)
 		}
 		if shared && after != before {
-			t.Fatalf("both names have the same ACLs, but the copy gets %v", old.ClosingACLs(originalName, copyName))
+			t.Fatalf("both names have the same ACLs, but the copy gets %v", old.ClosingACLs(originalName, copyName, nil))
 		}
 
 		closed := New(settings, func() *acl.Set { return after }, nil)
@@ -72,6 +72,42 @@ func TestClosingACLs(t *testing.T) {
 			for _, op := range acl.TypeTopic.Operations() {
 				if closed.Permits(actor, op, acl.Topic(copyName)) && !old.Permits(actor, op, acl.Topic(copyName)) {
 					t.Fatalf("%+v gains %s, with %v", actor, op, after.All())
+				}
+			}
+		}
+	})
+}
+
+// Whatever has changed since a backup, a reader of the copy may read the original now, and could read it then.
+func TestClosingACLsOfADeletedTopic(t *testing.T) {
+	actors := logins(t)
+	rapid.Check(t, func(t *rapid.T) {
+		earlier, now := new(acl.Set), new(acl.Set)
+		for _, b := range rapid.SliceOfN(rapid.Custom(drawTopicACL), 0, 6).Draw(t, "ACLs") {
+			if rapid.Bool().Draw(t, "earlier") {
+				earlier = earlier.With(b)
+			}
+			if rapid.Bool().Draw(t, "now") {
+				now = now.With(b)
+			}
+		}
+		name := rapid.SampledFrom([]string{originalName, copyName}).Draw(t, "new name")
+		settings := config.Authorization{Enabled: true, SuperUsers: []string{"User:root", "Group:admins"}, AllowIfNoACL: rapid.Bool().Draw(t, "open")}
+		with := func(set *acl.Set) *Authorizer { return New(settings, func() *acl.Set { return set }, nil) }
+
+		if closing := with(now).ClosingACLs(originalName, originalName, now); len(closing) > 0 {
+			t.Fatalf("nothing has changed, but the topic gets %v", closing)
+		}
+		after := now
+		for _, b := range with(now).ClosingACLs(originalName, name, earlier) {
+			after = after.With(b)
+		}
+
+		closed := with(after)
+		for _, original := range []*Authorizer{with(earlier), with(now)} {
+			for _, actor := range actors {
+				if closed.Permits(actor, acl.Read, acl.Topic(name)) && !original.Permits(actor, acl.Read, acl.Topic(originalName)) {
+					t.Fatalf("%+v reads only the copy, with %v", actor, after.All())
 				}
 			}
 		}

@@ -175,7 +175,7 @@ func (p *page) afterPause(f ask.Finding) ask.Finding {
 		f.WithinMs += backup.PauseFor.Milliseconds()
 	}
 
-	const paused = "purges are paused until an hour after the last restore request, or until sluice topic restore --cancel"
+	const paused = "purges are paused until an hour after the last restore request, or until sluice topic restore --cancel --yes"
 	f.Note = strings.TrimSuffix(paused+"; "+f.Note, "; ")
 	return f
 }

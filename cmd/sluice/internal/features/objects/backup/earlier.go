@@ -163,7 +163,7 @@ func (p *planner) noteDeleted(found contents) {
 				}
 			}
 
-			if len(gone) > maxRanges {
+			if len(gone) > maxRanges && !p.ofTopic {
 				gone = append(gone[:maxRanges], "more")
 			}
 			if len(gone) > 0 {

@@ -9,6 +9,9 @@ import (
 // maxSubjects is how many subjects a note names. The metadata stores the notes with every step.
 const maxSubjects = 50
 
+// maxWholeBytes bounds a note about one topic instead. It suffices for 10,000 partitions with names of 50 bytes.
+const maxWholeBytes = 1 << 20
+
 // notes collects what a restore loses or changes.
 type notes struct{ lost, changed noteList }
 
@@ -33,11 +36,27 @@ func (l *noteList) add(text, subject string) {
 
 func (l noteList) lines() (all []string) {
 	for _, n := range l {
-		line := n.text + ": " + strings.Join(n.subjects[:min(len(n.subjects), maxSubjects)], ", ")
-		if more := len(n.subjects) - maxSubjects; more > 0 {
-			line += fmt.Sprintf(" and %d more", more)
-		}
-		all = append(all, line)
+		all = append(all, n.line(maxSubjects))
 	}
 	return all
+}
+
+// wholeLines is lines for the restore of one topic, whose operator needs every offset and ACL.
+func (l noteList) wholeLines() (all []string) {
+	for _, n := range l {
+		shown := 0
+		for size := 0; shown < len(n.subjects) && size < maxWholeBytes; shown++ {
+			size += len(n.subjects[shown]) + len(", ")
+		}
+		all = append(all, n.line(shown))
+	}
+	return all
+}
+
+func (n note) line(shown int) string {
+	line := n.text + ": " + strings.Join(n.subjects[:min(len(n.subjects), shown)], ", ")
+	if more := len(n.subjects) - shown; more > 0 {
+		line += fmt.Sprintf(" and %d more", more)
+	}
+	return line
 }

@@ -439,8 +439,13 @@ func (p *planner) summarizeTopics() {
 	for _, t := range p.topics {
 		s.Counts.Partitions += len(t.Seeds)
 	}
-	s.Lost = slices.Concat(p.losses.lines(), p.notes.lost.lines())
-	s.Changed = p.notes.changed.lines()
+
+	lines := noteList.lines
+	if p.ofTopic {
+		lines = noteList.wholeLines
+	}
+	s.Lost = slices.Concat(lines(p.losses), lines(p.notes.lost))
+	s.Changed = lines(p.notes.changed)
 }
 
 // partitionsOf lists the offsets with which the partitions start.

@@ -30,7 +30,7 @@ func (s *Service) cancelTopic(ctx context.Context, img *meta.Image, req *restore
 		return report, blockedf("the restore that creates topic %s is not one of topic %s", name, req.Topic)
 	case r.Stage == restore.Done:
 		return report, blockedf("the restore has finished, and cannot be cancelled; sluice topic delete %s removes its topic, "+
-			"and --cancel without a topic resumes the purges", name)
+			"and --cancel --yes without a topic resumes the purges", name)
 	}
 
 	if report.PausedUntilMs, err = s.pause(ctx, r.Origins[0]); err != nil {

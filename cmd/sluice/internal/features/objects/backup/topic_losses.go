@@ -17,13 +17,14 @@ const (
 	otherTopics = "other deleted topics of this name, each of which needs its --backup and --as"
 	laterTopic  = "a later topic of this name, if there was one, because the requested backup lacks it"
 	closingACLs = "ACLs that close the new topic to those who may not read the old one, until you delete them"
+	deletedACLs = "ACLs of the old topic that were deleted after the backup"
 )
 
 // notesOfStart returns the lines of those notes.
 func notesOfStart(lines []string) []string {
 	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
 		text, _, _ := strings.Cut(line, ": ")
-		return text != otherTopics && text != laterTopic && text != closingACLs
+		return text != otherTopics && text != laterTopic && text != closingACLs && text != deletedACLs
 	})
 }
 
@@ -59,7 +60,7 @@ func (p *planner) splitSubject(tp kafkaproto.TopicPartition, s *stored) string {
 			parts = append(parts, fmt.Sprintf("producer %d in offsets %s", c.Producer, offsetRange(c.First, s.pointer.End)))
 		}
 	}
-	return fmt.Sprintf("%s (%.2000s)", tp, strings.Join(parts, " and "))
+	return fmt.Sprintf("%s (%s)", tp, strings.Join(parts, " and "))
 }
 
 // noteNamesakes lists the other deleted topics of the name that still have records. The source of a restored topic is none,
@@ -88,7 +89,7 @@ func (s *Service) noteNamesakes(ctx context.Context, p *topicPlan, from selectio
 	if from.lacking != 0 {
 		lost.add(laterTopic, fmt.Sprint("backup ", from.lacking))
 	}
-	p.status.Lost = append(p.status.Lost, lost.lines()...)
+	p.status.Lost = append(p.status.Lost, lost.wholeLines()...)
 	return nil
 }
 

@@ -119,6 +119,6 @@ func (s *Service) PauseProblems() []host.Problem {
 	return []host.Problem{{
 		Kind: "purges_paused", Severity: host.Warning, // A broker of release 0.11 relays it without knowing the kind.
 		Text:   "for a restore, the objects of deleted and trimmed records stay in the bucket until " + until,
-		Remedy: "wait, or run sluice topic restore --cancel once you need to restore nothing more",
+		Remedy: "wait, or run sluice topic restore --cancel --yes once you need to restore nothing more",
 	}}
 }

@@ -12,16 +12,21 @@ import (
 
 // planReaders returns the ACLs that keep a copy from having more readers than its original (R21), and notes them.
 func (s *Service) planReaders(p *topicPlan) []acl.Binding {
-	if p.wish.name == p.wish.topic {
-		return nil
+	var earlier *acl.Set
+	if p.target.TopicByID(p.was.ID) == nil { // Its ACLs may have been deleted with it.
+		earlier = p.old.ACLs()
 	}
 
 	var changed noteList
-	closing := s.o.Authorizer.ClosingACLs(p.wish.topic, p.wish.name)
+	for _, b := range s.o.Authorizer.DeletedACLs(p.wish.topic, earlier) {
+		changed.add(deletedACLs, b.String())
+	}
+
+	closing := s.o.Authorizer.ClosingACLs(p.wish.topic, p.wish.name, earlier)
 	for _, b := range closing {
 		changed.add(closingACLs, fmt.Sprintf("%s %s for %.260q from %.60q", b.Permission, b.Operation, b.Principal, b.Host))
 	}
-	p.status.Changed = append(p.status.Changed, changed.lines()...)
+	p.status.Changed = append(p.status.Changed, changed.wholeLines()...)
 	return closing
 }
 

@@ -179,7 +179,7 @@ func (j *topicJob) load(ctx context.Context) (progress string, err error) {
 	change := meta.ChangeTopicRestore{Next: j.state, Settings: p.topics[0].Settings}
 	change.Next.Status = p.status
 	change.Next.Stage = restore.Seeding
-	change.Next.Lost = slices.Concat(p.losses.lines(), p.notes.lost.lines(), notesOfStart(j.state.Lost))
+	change.Next.Lost = slices.Concat(p.losses.wholeLines(), p.notes.lost.wholeLines(), notesOfStart(j.state.Lost))
 	change.Next.Changed = slices.Concat(p.status.Changed, notesOfStart(j.state.Changed))
 	if change.Records, err = p.records(); err != nil {
 		return "", err
@@ -285,6 +285,6 @@ func (j *topicJob) writePositions(ctx context.Context, img *meta.Image) error {
 
 	next := j.state
 	lost := noteList{{text: "the positions of groups that have another type now", subjects: skipped}}
-	next.Lost = slices.Compact(slices.Concat(next.Lost, lost.lines()))
+	next.Lost = slices.Compact(slices.Concat(next.Lost, lost.wholeLines()))
 	return j.commit(ctx, meta.ChangeTopicRestore{Next: next})
 }
