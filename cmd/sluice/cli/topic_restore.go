@@ -165,7 +165,7 @@ func (e *env) endPause(yes bool) error {
 		switch {
 		case err == nil:
 			e.sayCancelled(report)
-		case codeOf(err) == exitUsage: // An older broker rejects the empty name, or the action.
+		case codeOf(err) == exitUsage || strings.Contains(err.Error(), "Topic name is invalid"): // Release 0.11 rejects the empty name.
 			return failf(exitFailed, "--cancel without a topic needs brokers of release 0.12 or later; finish the upgrade first")
 		}
 		return err
