@@ -14,8 +14,6 @@ const (
 	queueSegments = 128
 	// SyncDepth is how many files a bounded checkpoint or a commit round syncs in parallel. They share the file system's journal commits.
 	SyncDepth = 16
-	// A checkpoint that ends within quickCheckpoint cannot delay a commit for longer, and is cheaper with a syncfs.
-	quickCheckpoint = 750 * time.Millisecond
 	// A checkpoint that is late and below scarceRate after a quarter of its segments lacks disk operations. Larger files
 	// need fewer for each byte.
 	scarceRate = 50e6
@@ -80,9 +78,7 @@ func (l *Log) needsBound(segments int) bool {
 		return false
 	}
 
-	segments = max(segments, len(active.segments))
-	expected := time.Duration(segments) * l.maintenance.perSegment
-	return segments > queueSegments && (expected == 0 || expected > quickCheckpoint)
+	return max(segments, len(active.segments)) > queueSegments
 }
 
 // extendIfScarce takes a checkpoint that has reached segment i of n.

@@ -148,9 +148,6 @@ func (l *Log) retire(f *file) error {
 		file:     f,
 		heavy:    busy && f.capacity() >= heavySize,
 	}))
-	if len(segments) > queueSegments {
-		l.maintenance.perSegment = (l.o.Clock.Steady() - began) / time.Duration(len(segments))
-	}
 
 	size, covered := l.nextSize(f, filledIn), f.segments
 	if err := l.o.Gate.Pass(f.Name(), why, func() error { return l.prepare(f, size) }); err != nil {

@@ -122,7 +122,6 @@ type Log struct {
 		ioMutex
 		generation uint64
 		perMiB     time.Duration // of the last zeros of at least that size, or 0
-		perSegment time.Duration // in the last checkpoint of more than queueSegments, or 0
 		retryAt    time.Time     // of creating a file
 	}
 
