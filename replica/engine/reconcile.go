@@ -180,7 +180,8 @@ func (r *replicated) successor() uint64 {
 	best, at, most, room := uint64(0), 0, uint64(0), false
 	r.g.Progress(func(id uint64, p group.Progress) {
 		i := slices.IndexFunc(r.target, func(m Replica) bool { return m.ID == id && !m.Learner })
-		if id == r.self || i < 0 || p.Learner || !p.Active || r.followers.get(id).unfit || r.e.isDead(r.nodes[id]) {
+		leaving := r.e.isDead(r.nodes[id]) || r.e.isStopping(r.nodes[id])
+		if id == r.self || i < 0 || p.Learner || !p.Active || r.followers.get(id).unfit || leaving {
 			return
 		}
 		has := r.hasRoom(r.nodes[id]) && r.isNear(id, &p)

@@ -101,7 +101,7 @@ func (n *Node) storeBacklog(ctx context.Context, unread int) error {
 	if unread == 0 && ctx.Err() == nil {
 		return nil
 	}
-	return errors.New("the time ran out for the backlog of producers with acks=0 or acks=1")
+	return errors.New("failed to store the backlog of producers with acks=0 or acks=1")
 }
 
 func (n *Node) shutdown(ctx context.Context) error {

@@ -300,7 +300,7 @@ func (m *meter) read(now time.Duration) Reading {
 		secondsPerByte = m.seconds / m.bytes
 	}
 	seconds := float64(m.appended-m.appendedBefore) * secondsPerByte
-	seconds += m.other.ahead.Seconds() / 2 // The zeros that show its rate have shared the disk with the rounds.
+	seconds += min(m.other.ahead, maxOtherTime).Seconds() / 2 // One slow sync can inflate that estimate.
 	r.Expected = time.Duration(min(seconds, time.Hour.Seconds()) * float64(time.Second))
 	return r
 }
