@@ -59,7 +59,8 @@ func TestPendingProduceRequestsFitTheirCharge(t *testing.T) {
 		return int64(stats.HeapAlloc)
 	}
 
-	withHeldSyncs(t, func(*rig) {}, func(t *testing.T, r *rig, topic *Topic) {
+	withoutAdmission := func(r *rig) { r.broker.Engine.SetAdmissionDelay(0) } // Its first window would be full earlier.
+	withHeldSyncs(t, withoutAdmission, func(t *testing.T, r *rig, topic *Topic) {
 		before := liveHeap()
 		pending := r.dial().flood(topic)
 		held := liveHeap() - before

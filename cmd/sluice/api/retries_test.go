@@ -75,6 +75,7 @@ func TestWaitingWritesLeaveMemoryToOthers(t *testing.T) {
 		},
 		"for an earlier request": func(t *testing.T) (*rig, []kmsg.Request) {
 			r := start(t, rigOptions{})
+			r.broker.Engine.SetAdmissionDelay(0) // The held syncs would also make the writes wait for admission, with their frames.
 			w := newWriter(t, r)
 			return r, []kmsg.Request{&kmsg.InitProducerIDRequest{TransactionalID: &w.id, TransactionTimeoutMillis: 1}, plain(w.topic, -1)}
 		},
