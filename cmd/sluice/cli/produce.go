@@ -98,7 +98,7 @@ TOPIC replaces the topic of the lines, and must exist. After a failure, the comm
 	f.StringVarP(&o.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&o.acks, "acks", "all", "required acknowledgements: all (or -1), 1 or 0")
 	f.Int32VarP(&o.partition, "partition", "p", -1, "partition for every record (default: chosen by key)")
-	f.StringVar(&o.partitionerName, "partitioner", "java", "place keys like this client: java, librdkafka or sarama; with -J it implies -p -1")
+	f.StringVar(&o.partitionerName, "partitioner", "java", "place keys like java, librdkafka or sarama; with -J it implies -p -1")
 	f.DurationVar(&o.linger, "linger", 5*time.Millisecond, "time to wait for more records before sending a batch")
 	f.Int32Var(&o.maxBytes, "max-message-bytes", 1000012, "maximum size of a record batch in bytes")
 	acceptSize(f.Lookup("max-message-bytes"))
