@@ -253,5 +253,10 @@ func TestOpenRefuses(t *testing.T) {
 	if err := o.FS.Remove(path.Join(o.Dir, formatFile)); err != nil {
 		t.Fatal(err)
 	}
+	refused(o, "sluice recover")
+
+	if err := o.FS.RemoveAll(path.Join(o.Dir, "journal")); err != nil {
+		t.Fatal(err)
+	}
 	refused(o, "sluice log import")
 }
