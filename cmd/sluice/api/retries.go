@@ -121,15 +121,6 @@ func (o *outcome) set(err error) {
 	})
 }
 
-func (o *outcome) isSet() bool {
-	select {
-	case <-o.done:
-		return true
-	default:
-		return false
-	}
-}
-
 // awaitOutcome blocks the connection's reader. It returns late if the deadline passes, the connection stops or the
 // request must give up its frame first.
 func (r *Request) awaitOutcome(o *outcome, until time.Time, late error) error {
