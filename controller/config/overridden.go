@@ -177,7 +177,8 @@ func (l *Layers) DynamicWarnings(node kafkaproto.NodeID, atStart bool) (warnings
 	ofListeners := 0
 	warn := func(a assignment, format string, args ...any) {
 		if a.source != SourceStatic && strings.HasPrefix(a.name, "listener.name.") {
-			if ofListeners++; ofListeners > maxUnknownNames {
+			ofListeners++
+			if ofListeners > maxUnknownNames {
 				return
 			}
 		}

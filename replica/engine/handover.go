@@ -18,9 +18,9 @@ type departure struct {
 	acknowledged atomic.Int64
 }
 
-// HandOver asks others to lead the groups that this broker leads, a few at a time, and tells how many it leads still
-// that another broker could. Groups stay whose other voters are down or stopping. Who calls it again has those asked anew that
-// nobody took. In controlled shutdown the count includes two-replica partitions that still need this broker's vote.
+// HandOver transfers the leadership of this broker's Raft groups, a few at a time, and returns how many it still leads.
+// It skips groups whose other voters are down or stopping. Each call retries the transfers that have failed.
+// In controlled shutdown the count includes two-replica partitions that still need this broker's vote.
 // After PrepareStop, a partition accepts no writes from the first attempt on.
 func (e *Engine) HandOver() int { return e.HandOverExcept(func(*Partition) bool { return false }) }
 

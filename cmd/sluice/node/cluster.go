@@ -263,7 +263,7 @@ func (n *Node) awaitLeaders(ctx context.Context) error {
 }
 
 // handOver tells the cluster that this broker stops, and has others lead what it leads. Clients are served
-// meanwhile: they are told of the new leaders. Topics with acks=0 follow once read is closed.
+// meanwhile, and responses name the new leaders. Topics with acks=0 follow once read is closed.
 func (n *Node) handOver(ctx context.Context, read <-chan struct{}) {
 	told, before := make(chan struct{}), n.produced()
 	img, self := n.controller.Image(), n.controller.NodeID()
