@@ -266,7 +266,7 @@ bench-overload: $(if $(SLUICE_BIN),,build) ## a small application beside bulk lo
 
 bench-distance: $(if $(SLUICE_BIN),,build) ## three brokers of each, 1, 30 and 70 ms apart, as root, in about 10 minutes (BENCH="-distances 150 -only transactions")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
-	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -distances 1,30,70 -pairs 1 -warm 30s $(BENCH)
+	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -distances 1,30,70 -pairs 1 -warm 20m $(BENCH)
 
 bench-zones: $(if $(SLUICE_BIN),,build) $(SEAWEEDFS)/installed ## replication between three zones, directly and through the bucket, as root, in 15 minutes (BENCH="-only steady")
 	-compat/bench/zones_clients/run install

@@ -144,7 +144,7 @@ func (s settings) runVisit(v visit, rows []deployedRow, report *deployedReport) 
 
 	if v.isKafka() {
 		s.profiles = ""
-		if report.WarmUp, err = warmUntilCompiled(sys, rows, s.warm); err != nil {
+		if report.WarmUp, err = warmUntilCompiled(sys, deployedWarmUp(sys, rows), s.warm); err != nil {
 			return err
 		}
 	}

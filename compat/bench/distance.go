@@ -118,8 +118,7 @@ func (s settings) runDistances(t *table, path string, only *regexp.Regexp) (err 
 		}
 	}
 	if len(systems) > 1 && s.warm > 0 {
-		progress("warming Kafka up for %s", s.warm)
-		if err := runUnmeasured(systems[1], distanceWarmUp(s.warm, chosen)); err != nil {
+		if _, err := warmUntilCompiled(systems[1], warmUpSteps(systems[1], distanceWarmUp(chosen)), s.warm); err != nil {
 			return err
 		}
 	}
@@ -134,18 +133,11 @@ func (s settings) runDistances(t *table, path string, only *regexp.Regexp) (err 
 	return errors.Join(err, t.print(s.out))
 }
 
-// distanceWarmUp divides d among the loads of the longest distance. They run without a delay, so that the compiler sees many requests.
-func distanceWarmUp(d time.Duration, chosen []distantCase) (loads []loadOptions) {
+// distanceWarmUp returns the loads of the longest distance. They run without a delay, so that the compiler sees many requests.
+func distanceWarmUp(chosen []distantCase) (loads []loadOptions) {
 	for _, c := range chosen {
 		if b, ok := c.experiment.(benchCase); ok && c.roundTrip == chosen[0].roundTrip {
 			loads = append(loads, b.load)
-		}
-	}
-
-	for i := range loads {
-		loads[i].Spell = d / time.Duration(len(loads))
-		if loads[i].Kind != "share" { // Share consumers wait for their assignments.
-			loads[i].Warm = 0
 		}
 	}
 	return loads

@@ -103,7 +103,7 @@ func newDistantKafka(dir string, data []string) (*system, error) {
 		b := &broker{
 			name: fmt.Sprint("Kafka ", i+1), address: fmt.Sprint("127.0.0.1:", port), far: fmt.Sprint(farHost, ":", port+3),
 			argv: []string{kafkaTool(), "serve", files + ".properties"}, output: files + ".log",
-			env: []string{"KAFKA_LOG_LEVEL=INFO", "JDK_JAVA_OPTIONS=-Djdk.net.hosts.file=" + files + ".hosts"},
+			env: []string{"KAFKA_LOG_LEVEL=INFO", "JDK_JAVA_OPTIONS=" + keepCompilerThreads + " -Djdk.net.hosts.file=" + files + ".hosts"},
 		}
 		b.format = []string{kafkaTool(), "storage", "format", "-t", "c2x1aWNlLWJlbmNobWFyaw", "-c", files + ".properties"}
 		s.brokers = append(s.brokers, b)

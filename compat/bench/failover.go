@@ -54,30 +54,13 @@ func (c faultCase) key() string {
 }
 func (c faultCase) size() int { return c.brokers }
 
-// run takes the samples in turn on each system and adds the lines.
+// run takes all samples of one system before the next, because a restarted JVM keeps the cores busy for long after its turn.
 func (c faultCase) run(t *table, systems []*system, s settings) error {
 	gaps := make([][]float64, len(systems))
-	var topics []string
-	for _, sys := range systems {
-		topic, err := sys.createTopic(c.partitions, nil)
-		if err != nil {
-			return err
-		}
-		topics = append(topics, topic)
-	}
-	for range s.samples {
-		for i, sys := range systems {
-			gap, err := c.sample(sys, topics[i])
-			if err != nil {
-				return fmt.Errorf("%s on %s: %w", c.name, sys.name, err)
-			}
-			progress("%s, %s: %.0f ms", c.name, sys.name, gap)
-			gaps[i] = append(gaps[i], gap)
-		}
-	}
 	for i, sys := range systems {
-		if err := sys.deleteTopic(topics[i]); err != nil {
-			return err
+		var err error
+		if gaps[i], err = c.samples(sys, s.samples); err != nil {
+			return fmt.Errorf("%s on %s: %w", c.name, sys.name, err)
 		}
 	}
 	var worst [][]float64
@@ -87,6 +70,25 @@ func (c faultCase) run(t *table, systems []*system, s settings) error {
 	t.add(c.key(), strict.name, unsynced.name, line{what: "gap p50 ms", format: "%.0f", less: true}.bound(c.p50), gaps)
 	t.add(c.key(), strict.name, unsynced.name, line{what: "gap p99 ms", format: "%.0f", less: true}.bound(c.p99), worst)
 	return nil
+}
+
+// samples returns the gaps of n faults on a new topic.
+func (c faultCase) samples(s *system, n int) (gaps []float64, err error) {
+	topic, err := s.createTopic(c.partitions, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	for range n {
+		gap, err := c.sample(s, topic)
+		if err != nil {
+			return nil, err
+		}
+
+		progress("%s, %s: %.0f ms", c.name, s.name, gap)
+		gaps = append(gaps, gap)
+	}
+	return gaps, s.deleteTopic(topic)
 }
 
 // sample is the gap of one fault, in milliseconds.

@@ -95,7 +95,7 @@ func parse(args []string) (settings, error) {
 	f.StringVar(&s.with, "with", "", "settings of this broker, key=value with commas; the table names them")
 	f.IntVar(&s.pairs, "pairs", 3, "runs on each broker")
 	f.IntVar(&s.samples, "samples", 20, "faults of each kind on each system")
-	f.DurationVar(&s.warm, "warm", time.Minute, "Kafka's warm-up; with -deployed, its upper limit")
+	f.DurationVar(&s.warm, "warm", time.Minute, "Kafka's warm-up; with -manual, -deployed, -distances and -volume, it ends earlier if the compilers are idle")
 	f.DurationVar(&s.spell, "spell", 0, "longest measured time of one run; 0 is each case's own")
 	f.BoolVar(&s.kafka, "kafka", true, "run Kafka too")
 	f.BoolVar(&s.apart, "apart", false, "give each of several brokers a file system of its own, if the user may make one")
@@ -256,14 +256,24 @@ func (s settings) runOn(t *table, n int, path string, idle bool, chosen []experi
 		}
 	}
 	if len(systems) > 1 {
-		progress("warming Kafka up for %s", s.warm)
-		if err := warmUp(systems[1], s.warm, chosen); err != nil {
+		if err := s.warmKafka(systems[1], chosen); err != nil {
 			return err
 		}
 	}
 	for _, c := range chosen {
 		err = errors.Join(err, c.run(t, systems, s))
 	}
+	return err
+}
+
+// warmKafka prepares Kafka for the chosen experiments. Published figures wait for its compilers.
+func (s settings) warmKafka(kafka *system, chosen []experiment) error {
+	if !s.manual {
+		progress("warming Kafka up for %s", s.warm)
+		return warmUp(kafka, s.warm, chosen)
+	}
+
+	_, err := warmUntilCompiled(kafka, warmUpSteps(kafka, s.manualWarmUp(chosen)), s.warm)
 	return err
 }
 

@@ -26,7 +26,7 @@ type part struct {
 func manualStages() []stage {
 	return []stage{
 		{brokers: 1, kafka: true, parts: []part{
-			{name: "sustained", keys: `^sustained, RF 1`, pairs: 2}, // first, because it also warms Kafka for the short runs
+			{name: "sustained", keys: `^sustained, RF 1`, pairs: 2},
 			{name: "steady", keys: `^steady`},
 			{name: "durability", keys: `^durability.* 16 x`},
 			{name: "waiting", keys: `^everyday, RF 1: (1|100) waiting`},
@@ -63,11 +63,6 @@ func (p stagedPart) run(t *table, systems []*system, s settings) (err error) {
 		progress("part %s has %d pair(s)", p.name, s.pairs)
 	}
 	began, chosen := time.Now(), p.experiments()
-	if len(systems) > 1 {
-		if err := runUnmeasured(systems[1], ownCodeLoads(s.warm, chosen)); err != nil {
-			return err
-		}
-	}
 	for _, e := range chosen {
 		err = errors.Join(err, e.run(t, systems, s))
 	}
@@ -76,6 +71,28 @@ func (p stagedPart) run(t *table, systems []*system, s settings) (err error) {
 		progress("part %s FAILED: %v", p.name, err)
 	}
 	return err
+}
+
+// manualWarmUp returns the loads that the chosen parts measure, each once.
+func (s settings) manualWarmUp(chosen []experiment) (loads []loadOptions) {
+	for _, e := range chosen {
+		var own []loadOptions
+		switch c := e.(type) {
+		case stagedPart:
+			own = s.manualWarmUp(c.experiments())
+		case benchCase:
+			own = append(own, s.shorten(c.load))
+		default: // The others send pre-encoded batches, or probe with single records.
+			own = append(own, encodedLoads()[0].load)
+		}
+
+		for _, o := range own {
+			if !slices.Contains(loads, o) {
+				loads = append(loads, o)
+			}
+		}
+	}
+	return loads
 }
 
 // runManual measures the parts whose names match, and prints each row when it is done.

@@ -14,14 +14,14 @@ go_bench() {
 
 measure() {
   case $1 in
-  local) bin/bench -manual -spell 3s -warm 15s -samples 3 -gb 5 -relaxed=false -catch-up 0 -paced 0 -steady-pairs 3 "${more[@]}" ;;
+  local) bin/bench -manual -spell 3s -warm 20m -samples 5 -gb 5 -relaxed=false -catch-up 0 -paced 0 -steady-pairs 3 "${more[@]}" ;;
   requests) bin/bench -only '^requests' "${more[@]}" ;;
   storm) TMPDIR=/dev/shm bin/bench -only storm -kafka=false -with sluice.memory.limit.bytes=1073741824 "${more[@]}" ;;
   cache) bin/bench -manual -only '^sustained$' -kafka=false -with sluice.page.cache.bytes=1073741824 -gb 5 -relaxed=false -catch-up 0 -paced 0 "${more[@]}" ;;
   deployed) bin/bench -deployed -pairs 1 -warm 20m -deployed-results bin/deployed.json "${more[@]}" ;;
-  volume) bin/bench -volume -pairs 1 -warm 15s -only '^RF 1, (300 .*|12 .*|2000 .*one volume)|background' "${more[@]}" ;;
+  volume) bin/bench -volume -pairs 1 -warm 10m -only '^RF 1, (300 .*|12 .*|2000 .*one volume)|background' "${more[@]}" ;;
   full) bin/bench -full -pairs 1 -full-sizes 1 -only 'memory|crash|clean stop' "${more[@]}" ;;
-  distance) bin/bench -distances 1,30,70 -pairs 1 -warm 30s "${more[@]}" ;;
+  distance) bin/bench -distances 1,30,70 -pairs 1 -warm 20m "${more[@]}" ;;
   zones) bin/bench -zones "${more[@]}" ;;
   age) TMPDIR=/dev/shm bin/bench -age -age-scale 0.1 "${more[@]}" ;;
   schemas) go_bench cmd/sluice/api -test.bench Validation -test.benchtime 50x -test.count 3 ;;

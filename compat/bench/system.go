@@ -127,7 +127,8 @@ func newKafka(dir string, data []string) (s *system, err error) {
 		s.dataDirs = append(s.dataDirs, filepath.Join(home, "data"))
 		s.brokers = append(s.brokers, &broker{
 			name: fmt.Sprint("Kafka ", i+1), address: net.JoinHostPort("127.0.0.1", strconv.Itoa(port+apart*i)),
-			argv: argv, env: []string{"KAFKA_LOG_LEVEL=INFO"}, output: filepath.Join(dir, fmt.Sprintf("kafka-%d.log", i+1)),
+			argv: argv, output: filepath.Join(dir, fmt.Sprintf("kafka-%d.log", i+1)),
+			env: []string{"KAFKA_LOG_LEVEL=INFO", "JDK_JAVA_OPTIONS=" + keepCompilerThreads},
 		})
 	}
 	return s, nil

@@ -130,10 +130,14 @@ func (t *table) conditions() string {
 		return b.String()
 	}
 	if t.s.volume.on {
-		fmt.Fprintf(&b, "; Kafka 4.4.0.\n%s Sluice with its defaults and %q.\n", t.s.volume, t.s.with)
+		fmt.Fprintf(&b, "; Kafka 4.4.0 warmed up for at most %s.\n%s Sluice with its defaults and %q.\n", t.s.warm, t.s.volume, t.s.with)
 		return b.String()
 	}
-	fmt.Fprintf(&b, "; Kafka 4.4.0 warmed up for %s.\n", t.s.warm)
+	if t.s.manual || len(t.s.distances) > 0 {
+		fmt.Fprintf(&b, "; Kafka 4.4.0 warmed up for at most %s.\n", t.s.warm)
+	} else {
+		fmt.Fprintf(&b, "; Kafka 4.4.0 warmed up for %s.\n", t.s.warm)
+	}
 	fmt.Fprintf(&b, "Load: franz-go in a process of its own, no compression, acks=all, idempotent, round robin unless keyed, linger 5 ms (end to end and waiting clients: 0).\n")
 	if len(t.s.distances) > 0 {
 		fmt.Fprintln(&b, distanceConditions())

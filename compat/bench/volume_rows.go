@@ -148,55 +148,99 @@ func (s *volumeStage) run(t *table, rows []volumeRow) (err error) {
 			return err
 		}
 	}
+
+	ours, err := s.measureRows(rows, s.onSluice)
+	theirs, kafkaErr := s.measureKafka(rows)
 	for _, r := range rows {
-		if rowErr := s.runRow(t, r); rowErr != nil {
-			progress("%s FAILED: %v", r.key(), rowErr)
-			err = errors.Join(err, fmt.Errorf("%s: %w", r.key(), rowErr))
+		if len(ours[r]) > 0 {
+			s.addRow(t, r, map[string][]volumeResult{strict.name: ours[r], unsynced.name: theirs[r]})
 		}
 	}
-	return err
+	return errors.Join(err, kafkaErr)
 }
 
-func (s *volumeStage) runRow(t *table, r volumeRow) error {
-	r.replay = r.replay && s.volume.replay
-	systems := []*system{nil} // Each run of Sluice has new brokers, because the log adapts to its load.
-	if s.kafka != nil && !r.two {
-		systems = append(systems, s.kafka)
-	}
-	p := pairing{strict, unsynced}
-	results, err := inTurn([]pairing{p}, systems, s.pairs, func(b *system, _ mode, profiled bool) (result volumeResult, err error) {
-		if b == nil {
-			result, err = s.onSluice(r, profiled)
-		} else {
-			result, err = s.onKafka(r)
+// volumeRuns are the results of one system.
+type volumeRuns map[volumeRow][]volumeResult
+
+// measureRows runs each row on one system, as often as -pairs says. A row that fails has no results, and does not end the others.
+func (s *volumeStage) measureRows(rows []volumeRow, measure func(r volumeRow, first bool) (volumeResult, error)) (runs volumeRuns, failures error) {
+	runs = volumeRuns{}
+	for _, r := range rows {
+		for pair := range s.pairs {
+			result, err := measure(r, pair == 0)
+			if err = errors.Join(err, s.volumes.trim()); err != nil {
+				progress("%s FAILED: %v", r.key(), err)
+				failures = errors.Join(failures, fmt.Errorf("%s: %w", r.key(), err))
+				delete(runs, r)
+				break
+			}
+
+			runs[r] = append(runs[r], result)
 		}
-		return result, errors.Join(err, s.volumes.trim())
-	})
-	if err != nil {
-		return err
 	}
+	return runs, failures
+}
+
+func (s *volumeStage) addRow(t *table, r volumeRow, results map[string][]volumeResult) {
+	p := pairing{strict, unsynced}
+	systems := 1
+	if len(results[p.their.name]) > 0 {
+		systems = 2
+	}
+
 	add := func(l line, of func(volumeResult) float64, sides int) {
 		t.add(r.key(), p.ours.name, p.their.name, l, figuresOf(results, p, of)[:sides])
 	}
-	add(figure("MB/s until all is on disk", "%.0f"), func(v volumeResult) float64 { return megabytesPerSecond(v.loadResult) }, len(systems))
+	add(figure("MB/s until all is on disk", "%.0f"), func(v volumeResult) float64 { return megabytesPerSecond(v.loadResult) }, systems)
 	add(figure("device bytes per byte and replica", "%.2f"),
-		func(v volumeResult) float64 { return writeAmplification.of(v.loadResult) / float64(r.brokers) }, len(systems))
+		func(v volumeResult) float64 { return writeAmplification.of(v.loadResult) / float64(r.brokers) }, systems)
 	add(figure("device writes per second and broker", "%.0f"),
-		func(v volumeResult) float64 { return float64(v.Device.Requests) / v.Seconds / float64(r.brokers) }, len(systems))
-	add(cpu, func(v volumeResult) float64 { return v.cpuPerGB() }, len(systems))
-	if r.replay {
+		func(v volumeResult) float64 { return float64(v.Device.Requests) / v.Seconds / float64(r.brokers) }, systems)
+	add(cpu, func(v volumeResult) float64 { return v.cpuPerGB() }, systems)
+	if r.replay && s.volume.replay {
 		add(figure("cold start after kill -9: replayed, s", "%.1f"), func(v volumeResult) float64 { return v.replay.Seconds() }, 1)
 		add(figure("cold start after kill -9: serving, s", "%.1f"), func(v volumeResult) float64 { return v.start.Seconds() }, 1)
 	}
-	return nil
 }
 
-// onKafka runs Kafka only for its turn, because it keeps its volume busy.
-func (s *volumeStage) onKafka(r volumeRow) (result volumeResult, err error) {
+// measureKafka starts Kafka after Sluice's runs, because it keeps its volume busy, and once, because a restart undoes the warm-up.
+func (s *volumeStage) measureKafka(all []volumeRow) (volumeRuns, error) {
+	if s.kafka == nil {
+		return volumeRuns{}, nil
+	}
+
 	defer s.kafka.stop()
 	if _, err := s.kafka.start(); err != nil {
-		return result, err
+		return nil, err
 	}
+
+	rows := slices.DeleteFunc(slices.Clone(all), func(r volumeRow) bool { return r.two })
+	if err := s.volumes.unlimited(func() error { return s.warmKafka(rows) }); err != nil {
+		return nil, err
+	}
+	return s.measureRows(rows, s.onKafka)
+}
+
+// warmKafka writes a third of each row's bytes in each step.
+func (s *volumeStage) warmKafka(rows []volumeRow) error {
+	var steps []warmUpStep
+	for _, r := range rows {
+		steps = append(steps, func(time.Duration) error {
+			err := s.kafka.withTopic(r.partitions, unsynced.config, func(topic string) error {
+				o := s.volume.load(s.kafka, r, topic)
+				o.Bytes = s.volume.bytes(r.brokers) / 3
+				_, err := generate(o)
+				return err
+			})
+			return errors.Join(err, s.volumes.trim())
+		})
+	}
+
+	_, err := warmUntilCompiled(s.kafka, steps, s.warm)
+	return err
+}
+
+func (s *volumeStage) onKafka(r volumeRow, _ bool) (result volumeResult, err error) {
 	err = s.kafka.withTopic(r.partitions, unsynced.config, func(topic string) (err error) {
 		result.loadResult, err = s.write(s.kafka, r, topic, nil)
 		return err
@@ -204,6 +248,7 @@ func (s *volumeStage) onKafka(r volumeRow) (result volumeResult, err error) {
 	return result, err
 }
 
+// onSluice starts new brokers for each run, because the log adapts to its load.
 func (s *volumeStage) onSluice(r volumeRow, profiled bool) (result volumeResult, err error) {
 	b, err := newSluice(s.binary, s.dir, s.data, s.with)
 	if err != nil {
@@ -238,7 +283,7 @@ func (s *volumeStage) onSluice(r volumeRow, profiled bool) (result volumeResult,
 	if err == nil {
 		result.loadResult, err = s.write(b, r, topic, during)
 	}
-	if err == nil && r.replay {
+	if err == nil && r.replay && s.volume.replay {
 		if err = s.crash(b, r, topic); err == nil {
 			result.replay, result.start, err = timeStart(b, r, topic)
 		}
@@ -254,9 +299,6 @@ func (s volumeSettings) load(b *system, r volumeRow, topic string) loadOptions {
 func (s *volumeStage) write(b *system, r volumeRow, topic string, during func()) (loadResult, error) {
 	o := s.volume.load(b, r, topic)
 	o.Bytes = max(s.volume.bytes(r.brokers)/16, int64(r.partitions)*256<<10) // The write-ahead log reaches its size.
-	if b == s.kafka {
-		o.Bytes = max(o.Bytes, s.volume.bytes(r.brokers)/4) // The JVM compiles its code.
-	}
 	if _, err := generate(o); err != nil {
 		return loadResult{}, err
 	}
