@@ -244,7 +244,7 @@ bench: ## benchmarks with allocations
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
 	$(GO) run ./compat/bench $(BENCH)
 
-bench-manual: build $(SEAWEEDFS)/installed ## every figure of the README and the benchmark pages, as root, in about two hours on an idle machine (PARTS="local zones")
+bench-manual: build $(SEAWEEDFS)/installed ## the figures of the README and the benchmark pages, as root, in about three hours on an idle machine (PARTS="local zones")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	@GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) BENCH="$(BENCH)" compat/bench/manual.sh $(PARTS)
 
@@ -264,7 +264,7 @@ bench-overload: $(if $(SLUICE_BIN),,build) ## a small application beside bulk lo
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -overload -pairs 1 $(BENCH)
 
-bench-distance: $(if $(SLUICE_BIN),,build) ## three brokers of each, 1, 30 and 70 ms apart, as root, in about 10 minutes (BENCH="-distances 150 -only transactions")
+bench-distance: $(if $(SLUICE_BIN),,build) ## three brokers of each, 1, 30 and 70 ms apart, as root, in about 20 minutes (BENCH="-distances 150 -only transactions")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -distances 1,30,70 -pairs 1 -warm 20m $(BENCH)
 

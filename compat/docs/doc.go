@@ -3,6 +3,7 @@
 //	api.Supported, GAPS.md                  -> docs/reference/compatibility.md
 //	controller/config                   -> docs/reference/settings.md
 //	admin.Families                      -> docs/reference/metrics.md
+//	the figures of the benchmark page   -> its ratios, and docs/reference/ratios.svg
 //	sh blocks of the task pages         -> run against a broker of this build
 //
 // A generated part stands between two marks in its document:
