@@ -99,6 +99,18 @@ func (r *replicated) answer(out *group.Output, after *after) {
 	if out.RoleChanged && !out.Role.Ready {
 		r.refuseAsked(after)
 	}
+	if out.Conf != nil {
+		r.askAgain(after)
+	}
+}
+
+// askAgain repeats the open requests after a configuration change. Raft counts a ReadIndex request's quorum only when a
+// heartbeat response arrives. If the leader is now a quorum on its own, that may never happen.
+func (r *replicated) askAgain(after *after) {
+	for _, q := range r.asked {
+		after.add(func() { r.submit(q) })
+	}
+	r.asked = nil
 }
 
 // refuseAsked refuses all who ask: this replica does not lead, or is out of use.

@@ -201,6 +201,8 @@ var mutants = append([]mutant{
 		worlds(2)},
 	{"a stale controller answers", "controller/quorum/replicated.go", "		r.p.Confirm(f.epoch, fate)\n", "		fate(nil)\n",
 		direct("controller/quorum", "TestStaleLeader")},
+	{"a confirmation is lost in a configuration change", "replica/engine/confirm.go", "		r.askAgain(after)\n", "",
+		direct("replica/engine", "TestConfirmDuringJointChange")},
 	{"a stale controller's batch is taken", "controller/quorum/replicated.go", "NowMs: f.nowMs, Epoch: f.epoch})", "NowMs: f.nowMs})",
 		direct("controller/quorum", "TestInItsEpoch")},
 	{"a new controller commands before it has applied everything", "controller/quorum/core.go",
