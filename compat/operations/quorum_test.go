@@ -135,9 +135,10 @@ func TestManualDecommissionsDownToOneBroker(t *testing.T) {
 			_, leader, err := describeVoters(s.Site, seedOf(t, s.Seeds()[0]))
 			s.Must(err)
 			steps := s.steps("decommission (unregister) a broker", int(leader))
-			s.Sluice(steps[0])
+			removal := len(steps) - 1
+			s.follow(steps[:removal])
 			s.Stop(int(leader))
-			s.follow(steps[1:])
+			s.follow(steps[removal:])
 			left = slices.DeleteFunc(left, func(id int32) bool { return id == leader })
 		}
 		s.hasQuorum("after")
