@@ -37,6 +37,8 @@ const (
 	Level11 Level = 11
 	// Level12 adds the formats of release 0.11.
 	Level12 Level = 12
+	// Level13 adds the formats of release 0.13.
+	Level13 Level = 13
 )
 
 // summaries is the table of levels. A released level never changes.
@@ -59,6 +61,7 @@ var summaries = [...]string{
 	Level11: "protected topics",
 	Level12: "restores of single topics; a dynamic delete delay; a dynamic floor of free space for repairs; " +
 		"topic defaults in the registrations of nodes",
+	Level13: "no clear text between nodes that serve TLS",
 }
 
 // Newest returns the highest level that this release supports.
