@@ -36,6 +36,7 @@ var releases = [...]release{
 	{commit: "3bcef3ec", variable: "SLUICE_RELEASE_09_BIN"},
 	{commit: "f8ab2d1a", variable: "SLUICE_RELEASE_10_BIN"},
 	{commit: "21fbca5b", variable: "SLUICE_RELEASE_11_BIN"},
+	{commit: "5de1d5db", variable: "SLUICE_RELEASE_12_BIN"},
 }
 
 // ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. compat/release.sh builds it
