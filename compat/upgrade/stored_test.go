@@ -50,6 +50,7 @@ var kinds = []kind{
 	{"a restored topic, whose cleanup is suspended", firstWithTopicRestore, false, writeRestored, checkRestored, resumeRestored},
 	{"dynamic settings of level 12", firstWithTopicRestore, false, writeTuning, checkTuning, resumeTuning},
 	{"each node's topic defaults", firstWithTopicRestore, true, writeDefaults, checkDefaults, resumeDefaults},
+	{"the addresses of peers", firstWithAddresses, true, wantAddresses, checkAddresses, wantAddresses},
 	{"the last records", 1, false, createLast, checkLast, resumeLast},
 }
 
