@@ -85,10 +85,14 @@ func (o *Options) secureDial(ctx context.Context, conn net.Conn, addr string, to
 	return c, err
 }
 
-// reportRejection logs a failure of authentication, once a minute per address. A broker that looks for its cluster
-// retries forever, and would otherwise report only that a seed does not respond.
+// reportRejection logs a failure of authentication or an old release, once a minute per address. A broker that looks for
+// its cluster retries forever, and would otherwise report only that a seed does not respond.
 func (t *TCP) reportRejection(addr string, err error) {
 	why, _ := errors.AsType[refusal](err)
+	if why == refusedRelease && t.strays.firstOf(addr) {
+		t.opt.Logger.Error("another broker's release is too old", "addr", addr, "error", err)
+	}
+
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	persistent := t.secrets.of(addr).mismatches > 2 // A node that stops also closes a connection without a response.
 	if (why.unauthenticated() || untrusted || persistent) && t.strays.firstOf(addr) {

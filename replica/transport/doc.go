@@ -32,7 +32,7 @@
 //	    incarnation, whatever its number, ends everything of the earlier one. While a node lives at its address, nobody else is
 //	    taken for it.
 //	W7  The handshake version is the highest feature level that a broker supports. A broker below the
-//	    finalized level (Peer.Level) can only ask to join.
+//	    finalized level (Peer.Level) can only ask to join, and one below oldestPeer cannot even do that.
 //	W8  All connections to a peer go to the IP address of its control connection. If a name leads to another
 //	    process, its other addresses are tried.
 //

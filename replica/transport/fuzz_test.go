@@ -177,9 +177,9 @@ type script struct {
 // FuzzHandshake lets any bytes answer both sides of a handshake: nothing gets through without the
 // secret, nothing panics.
 func FuzzHandshake(f *testing.F) {
-	h := hello{Version: 1, Secret: true, Cluster: "c", From: 1, To: 2, Incarnation: 3}
+	h := hello{Version: uint8(oldestPeer), Secret: true, Cluster: "c", From: 1, To: 2, Incarnation: 3}
 	hb := h.encode()
-	w := welcome{Version: 1, Secret: true, Node: 2}
+	w := welcome{Version: uint8(oldestPeer), Secret: true, Node: 2}
 	wb := w.encode()
 	f.Add(append(hb[:], make([]byte, proofSize)...))
 	f.Add(append(wb[:], make([]byte, verdictSize)...))

@@ -73,6 +73,7 @@ const (
 	refusedIdentity
 	refusedTwin
 	refusedStranger
+	refusedRelease // never sent: see onWire
 	refusals
 )
 
@@ -82,10 +83,12 @@ var refusalTexts = [refusals]string{
 	"the cluster ids differ",
 	"the address belongs to another node",
 	"the secrets differ, or only one side has one; with SASL, the user is neither the broker's nor a super user, or the password differs",
-	"a newer incarnation of the node is known: two processes run with one node id, or a node of release 0.5 has seen a later clock",
+	"a newer incarnation of the node is known: two processes run with one node id",
 	"the certificate does not belong to a node of this cluster",
 	"another running process has this node id",
 	"this node is not a member of the cluster, or not yet known as one",
+	"the peer runs release 0.10 or older, which cannot be in a cluster with this one. From 0.10 or older, first upgrade to 0.12, " +
+		"or stop all brokers and start them with this release",
 }
 
 // Error says it in words.
@@ -94,6 +97,14 @@ func (r refusal) Error() string {
 		return refusalTexts[r]
 	}
 	return fmt.Sprintf("rejected for reason %d", uint8(r))
+}
+
+// onWire returns the reason that the other side is sent. An old release can put only its own reasons into words.
+func (r refusal) onWire() refusal {
+	if r == refusedRelease {
+		return refusedVersion
+	}
+	return r
 }
 
 // unauthenticated reports whether the credentials were the reason.
@@ -248,9 +259,11 @@ func (p *party) dial(c io.ReadWriter, r role, to kafkaproto.NodeID) (welcome, er
 	switch {
 	case err != nil:
 		return w, err
+	case feature.Level(w.Version) < oldestPeer:
+		return w, fmt.Errorf("node %d: %w", w.Node, refusedRelease)
 	case w.Status != refusedNothing:
 		return w, fmt.Errorf("node %d: %w", w.Node, w.Status)
-	case w.Version == 0 || w.Version > handshakeVersion(), r != roleJoin && feature.Level(w.Version) < p.level:
+	case w.Version > handshakeVersion(), r != roleJoin && feature.Level(w.Version) < p.level:
 		return w, refusedVersion
 	case w.Secret != h.Secret:
 		return w, refusedSecret
@@ -296,7 +309,8 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 	if !h.Secret && p.secretOptional {
 		p.secret, p.others = nil, nil
 	}
-	w := welcome{Version: min(h.Version, handshakeVersion()), Status: p.judge(&h), Secret: len(p.secret) > 0,
+	judged := p.judge(&h)
+	w := welcome{Version: min(h.Version, handshakeVersion()), Status: judged.onWire(), Secret: len(p.secret) > 0,
 		Node: p.node, Incarnation: p.incarnation}
 	if _, err := io.ReadFull(p.random, w.Nonce[:]); err != nil {
 		return hello{}, err
@@ -305,8 +319,8 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 	if _, err := c.Write(wb[:]); err != nil {
 		return hello{}, err
 	}
-	if w.Status != refusedNothing {
-		return h, fmt.Errorf("node %d of cluster %q: %w", h.From, h.Cluster, w.Status)
+	if judged != refusedNothing {
+		return h, fmt.Errorf("node %d of cluster %q: %w", h.From, h.Cluster, judged)
 	}
 	var proof [proofSize]byte
 	if _, err := io.ReadFull(c, proof[:]); err != nil {
@@ -343,6 +357,8 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 // judge looks at what a hello claims.
 func (p *party) judge(h *hello) refusal {
 	switch {
+	case feature.Level(h.Version) < oldestPeer:
+		return refusedRelease
 	case h.Secret != (len(p.secret) > 0):
 		return refusedSecret
 	case h.Role == roleJoin:

@@ -1,13 +1,9 @@
 package transport
 
 import (
-	"errors"
-	"math"
 	"slices"
-	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // keptIncarnations is how many incarnations of each node are remembered.
@@ -44,33 +40,4 @@ func (t *TCP) DialledBy(node kafkaproto.NodeID, incarnation uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Contains(t.mu.seen[node], incarnation)
-}
-
-// Incarnation returns the number that this node now presents. Its heartbeats must carry the same.
-func (t *TCP) Incarnation() uint64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.mu.incarnation
-}
-
-// raiseIncarnation handles the result of a handshake. A peer of release 0.5 or earlier rejects a number below one that
-// it has seen, and does not say which. Every start tries the same distances from its first number, so the numbers do
-// not escalate from one restart to the next.
-func (t *TCP) raiseIncarnation(presented uint64, w welcome, err error) {
-	if !errors.Is(err, refusedStale) || feature.Level(w.Version) >= feature.Level9 {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	first := t.opt.Incarnation
-	if presented != t.mu.incarnation || presented-first > (math.MaxUint64-first)/8 {
-		return
-	}
-	t.mu.incarnation = first + max(8*(presented-first), uint64(time.Second))
-	for in := range t.mu.waiting {
-		in.close()
-	}
-	for _, in := range t.mu.inbound { // the peers dial again, and learn the new number
-		in.close()
-	}
 }

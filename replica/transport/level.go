@@ -7,6 +7,10 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
+// oldestPeer is the newest level of release 0.11, the oldest release that can run in a cluster with this one.
+// The finalized level may be lower.
+const oldestPeer = feature.Level12
+
 // handshakeVersion is the newest version of the peer protocol, which equals the newest feature level.
 func handshakeVersion() uint8 { return uint8(feature.Newest()) }
 

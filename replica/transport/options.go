@@ -24,8 +24,7 @@ type Options struct {
 	// CallAddr only, and gets them by SetIdentity.
 	ClusterID string
 	Node      kafkaproto.NodeID
-	// Incarnation differs at each start of the node. The transport raises it if a peer of release 0.5 or earlier has
-	// seen a higher one.
+	// Incarnation differs at each start of the node.
 	Incarnation uint64
 	// Listen is host:port of the controller listener.
 	Listen string

@@ -9,7 +9,7 @@ import (
 )
 
 // Rehearse authenticates to a node as a process with the options o would, and closes the connection. It replaces none of
-// this node's connections, and works with every release. It returns an error only if the handshake fails or the address's
+// this node's connections. It returns an error only if the handshake fails or the address's
 // name is unknown; a node that is down or out of reach is no error.
 func (t *TCP) Rehearse(ctx context.Context, o Options, node kafkaproto.NodeID, addr string) error {
 	err := o.complete()

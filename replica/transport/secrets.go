@@ -104,7 +104,6 @@ func (t *TCP) connectWith(parent context.Context, at *target, r role, to kafkapr
 	conn, err := c.security.secureDial(ctx, raw, at.addr, to, &p)
 	if err == nil {
 		w, err = p.dial(conn, r, to)
-		t.raiseIncarnation(p.incarnation, w, err)
 	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)

@@ -2,7 +2,7 @@ package transport
 
 import "net"
 
-// ALPN is the application protocol that a node offers when it dials a peer over TLS. Releases before 0.3 offer none.
+// ALPN is the application protocol that a node offers when it dials a peer over TLS.
 const ALPN = "sluice-peer"
 
 // IsHello reports whether the first four bytes of a connection without TLS come from a peer.

@@ -67,8 +67,8 @@ func TestStrangers(t *testing.T) {
 		"no secret, to join":   shake(change(func(p *party) { p.secret, p.node, p.cluster = nil, NoNode, "" }), roleJoin, NoNode),
 		"wrong cluster":        shake(change(func(p *party) { p.cluster = "d" }), roleData0, 2),
 		"no cluster":           shake(change(func(p *party) { p.cluster = "" }), roleControl, 2),
-		"for another node":     insist(hello{Version: 1, Secret: true, Cluster: "c", From: 1, To: 3, Incarnation: 9}),
-		"for no node":          insist(hello{Version: 1, Secret: true, Cluster: "c", From: 1, To: NoNode, Incarnation: 9}),
+		"for another node":     insist(hello{Version: uint8(oldestPeer), Secret: true, Cluster: "c", From: 1, To: 3, Incarnation: 9}),
+		"for no node":          insist(hello{Version: uint8(oldestPeer), Secret: true, Cluster: "c", From: 1, To: NoNode, Incarnation: 9}),
 		"as the node itself":   shake(change(func(p *party) { p.node = 2 }), roleControl, 2),
 		"as no node":           shake(change(func(p *party) { p.node = NoNode }), roleControl, 2),
 		"of an earlier start":  shake(change(func(p *party) { p.incarnation = 4 }), roleControl, 2),
@@ -122,7 +122,7 @@ func TestStrangers(t *testing.T) {
 
 // zeroProof says it has a secret, and proves with nothing.
 func zeroProof(t *testing.T, c net.Conn) {
-	h := hello{Version: 1, Secret: true, Cluster: "c", From: 1, To: 2, Incarnation: 9}
+	h := hello{Version: uint8(oldestPeer), Secret: true, Cluster: "c", From: 1, To: 2, Incarnation: 9}
 	b := h.encode()
 	_, _ = c.Write(append(append(b[:], make([]byte, proofSize)...), someFrames()...))
 	var answer [welcomeSize + verdictSize]byte
@@ -211,7 +211,7 @@ func TestReflection(t *testing.T) {
 		go func() {
 			var h [helloSize]byte
 			_, _ = io.ReadFull(far, h[:])
-			w := welcome{Version: 1, Secret: true, Node: 2}
+			w := welcome{Version: uint8(oldestPeer), Secret: true, Node: 2}
 			wb := w.encode()
 			_, _ = far.Write(wb[:])
 			var proof [proofSize]byte

@@ -51,8 +51,6 @@ type TCP struct {
 		joins   int
 		widened int // the sum of stream.widened
 		closed  bool
-
-		incarnation uint64 // of this node
 	}
 }
 
@@ -87,7 +85,7 @@ func NewTCP(opt Options) (*TCP, error) {
 	t.mu.closing = map[kafkaproto.NodeID]*peer{}
 	t.mu.waiting = map[*inbound]struct{}{}
 	t.mu.inbound = map[inboundKey]*inbound{}
-	t.mu.seen, t.mu.incarnation = map[kafkaproto.NodeID][]uint64{}, opt.Incarnation
+	t.mu.seen = map[kafkaproto.NodeID][]uint64{}
 	return t, nil
 }
 
@@ -125,7 +123,7 @@ func (t *TCP) SetStreamRate(rate int64) {
 func (t *TCP) party() party {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return party{cluster: t.mu.cluster, node: t.mu.node, incarnation: t.mu.incarnation, secret: t.opt.Secret,
+	return party{cluster: t.mu.cluster, node: t.mu.node, incarnation: t.opt.Incarnation, secret: t.opt.Secret,
 		others: t.opt.OtherSecrets, random: t.opt.random, level: t.mu.level}
 }
 
