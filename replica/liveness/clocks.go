@@ -15,7 +15,7 @@ const (
 // peerClock estimates a peer's wall clock, as its lead over this broker's uptime. A slow link or a paused process makes
 // a heartbeat show too early a time, never too late a one, so the estimate is the maximum of the last two windows.
 type peerClock struct {
-	reports           bool // false for a peer of release 0.5 or earlier
+	reports           bool // false before the first heartbeat
 	current, previous int64
 	windowEnds        time.Time // zero before the first heartbeat of an incarnation
 }
@@ -32,31 +32,24 @@ func (c *peerClock) note(now time.Time, leadMs int64) {
 }
 
 func (m *Machine) noteClock(now time.Time, p *peer, beat *frame) {
-	if p.clock.reports = beat.wallMs > 0; p.clock.reports {
-		p.clock.note(now, beat.wallMs-m.uptimeMs(now))
-	}
+	p.clock.reports = true
+	p.clock.note(now, beat.wallMs-m.uptimeMs(now))
 }
 
 func (m *Machine) uptimeMs(now time.Time) int64 { return now.Sub(m.began).Milliseconds() }
 
-// Clocks returns the present wall times of the peers that are alive and report one, in milliseconds since 1970. They
+// Clocks returns the present wall times of the peers that are alive, in milliseconds since 1970. They
 // are incomplete until a majority is alive or clients are admitted, and if there are none although some are expected.
 func (m *Machine) Clocks(now time.Time) (times []int64, complete bool) {
-	alive, reported, connected := 0, false, false
+	expected := false
 	for _, p := range m.members {
-		reported, connected = reported || p.clock.reports, connected || p.connected
-		if !p.alive() {
-			continue
-		}
-		if alive++; p.clock.reports {
+		expected = expected || p.clock.reports || p.connected
+		if p.alive() {
 			times = append(times, m.uptimeMs(now)+max(p.clock.current, p.clock.previous))
 		}
 	}
 	if len(times) == 0 {
-		return nil, m.admitted && !reported && (alive > 0 || !connected)
+		return nil, m.admitted && !expected
 	}
 	return times, m.admitted || 2*(len(times)+1) > len(m.members)+1
 }
-
-// SetIncarnation changes the incarnation in this broker's frames. The peers treat that as a restart.
-func (m *Machine) SetIncarnation(incarnation uint64) { m.cfg.Incarnation = incarnation }

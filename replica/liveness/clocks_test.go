@@ -67,6 +67,4 @@ func TestPeerClock(t *testing.T) {
 	r.expect("after a step back", true, -time.Hour)
 	r.run(2*time.Second, nil)
 	r.expect("after the peer has gone", false)
-	r.run(time.Second, func(time.Time) int64 { return 0 })
-	r.expect("after its rollback to a release that reports no time", true)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -21,9 +20,9 @@ import (
 //	16  beat:    u32 age of the last ended sync, ms | u8 flags: 1 = send a digest, 2 = its disk is
 //	         full, 4 = it does not hear the receiver, 8 = it has a failed link, 16 = its disk is slow |
 //	         u64 from | u64 to |
-//	         optionally u64 free bytes of the disk | u64 its reserve, 0 if not reported |
-//	         optionally u64 wall clock, ms since 1970 |
-//	         optionally u32 uptime, µs | i32 node whose uptime is echoed, or -1 | u32 the echo (roundtrip.go)
+//	         u64 free bytes of the disk | u64 its reserve, 0 if not reported |
+//	         u64 wall clock, ms since 1970 |
+//	         u32 uptime, µs | i32 node whose uptime is echoed, or -1 | u32 the echo (roundtrip.go)
 //	    digest:  u32 digest id | u32 part | u8 flags: 1 = last part | u64 seq
 //	    relayed: i32 origin | i32 target
 //	 H  items; in a relayed frame, the origin's beat or digest part
@@ -36,10 +35,10 @@ import (
 const (
 	version      = 1
 	commonHeader = 16
-	beatHeader   = commonHeader + 4 + 1 + 8 + 8
-	spaceHeader  = beatHeader + 8 + 8
-	clockHeader  = spaceHeader + 8
-	timingHeader = clockHeader + 4 + 4 + 4
+	spaceAt      = commonHeader + 4 + 1 + 8 + 8
+	clockAt      = spaceAt + 8 + 8
+	timingAt     = clockAt + 8
+	beatHeader   = timingAt + 4 + 4 + 4
 	digestHeader = commonHeader + 4 + 4 + 1 + 8
 	relayHeader  = commonHeader + 4 + 4
 
@@ -83,7 +82,7 @@ type frame struct {
 
 	diskAge  uint32 // ms
 	space    Space
-	wallMs   int64 // 0 if not reported
+	wallMs   int64
 	timing   timing
 	wants    bool
 	full     bool
@@ -216,22 +215,15 @@ func (f *frame) header(b []byte) error {
 	f.unheard, f.detours = rest[4]&flagUnheard != 0, rest[4]&flagDetours != 0
 	f.slow = rest[4]&flagSlow != 0
 	f.from, f.to = binary.BigEndian.Uint64(rest[5:]), binary.BigEndian.Uint64(rest[13:])
-	if h >= spaceHeader {
-		f.space = Space{Free: int64(binary.BigEndian.Uint64(b[beatHeader:])), Reserve: int64(binary.BigEndian.Uint64(b[beatHeader+8:]))}
-		if f.space.Free < 0 || f.space.Reserve < 0 {
-			return malformed("disk space %+v", f.space)
-		}
+	f.space = Space{Free: int64(binary.BigEndian.Uint64(b[spaceAt:])), Reserve: int64(binary.BigEndian.Uint64(b[spaceAt+8:]))}
+	if f.space.Free < 0 || f.space.Reserve < 0 {
+		return malformed("disk space %+v", f.space)
 	}
-	if h >= clockHeader {
-		f.wallMs = int64(min(binary.BigEndian.Uint64(b[spaceHeader:]), uint64(maxWallMs)))
-	}
-	if h >= timingHeader {
-		f.timing = timing{
-			present: true,
-			sent:    stamp(binary.BigEndian.Uint32(b[clockHeader:])),
-			node:    kafkaproto.NodeID(binary.BigEndian.Uint32(b[clockHeader+4:])),
-			echo:    stamp(binary.BigEndian.Uint32(b[clockHeader+8:])),
-		}
+	f.wallMs = int64(min(binary.BigEndian.Uint64(b[clockAt:]), uint64(maxWallMs)))
+	f.timing = timing{
+		sent: stamp(binary.BigEndian.Uint32(b[timingAt:])),
+		node: kafkaproto.NodeID(binary.BigEndian.Uint32(b[timingAt+4:])),
+		echo: stamp(binary.BigEndian.Uint32(b[timingAt+8:])),
 	}
 	if f.from > f.to {
 		return malformed("changes from %d to %d", f.from, f.to)
@@ -360,25 +352,15 @@ func (w *writer) beat(disk disk, from, to uint64) []byte {
 	}
 	binary.BigEndian.PutUint64(w.buf[commonHeader+5:], from)
 	binary.BigEndian.PutUint64(w.buf[commonHeader+13:], to)
-	var more [timingHeader - beatHeader]byte
-	h := beatHeader
 	if disk.space.Reserve != 0 {
-		binary.BigEndian.PutUint64(more[:], uint64(disk.space.Free))
-		binary.BigEndian.PutUint64(more[8:], uint64(disk.space.Reserve))
-		h = spaceHeader
+		binary.BigEndian.PutUint64(w.buf[spaceAt:], uint64(disk.space.Free))
+		binary.BigEndian.PutUint64(w.buf[spaceAt+8:], uint64(disk.space.Reserve))
 	}
-	if disk.wallMs > 0 {
-		binary.BigEndian.PutUint64(more[spaceHeader-beatHeader:], uint64(disk.wallMs))
-		h = clockHeader
-	}
-	if t := disk.timing; t.present {
-		binary.BigEndian.PutUint32(more[clockHeader-beatHeader:], uint32(t.sent))
-		binary.BigEndian.PutUint32(more[clockHeader-beatHeader+4:], uint32(t.node))
-		binary.BigEndian.PutUint32(more[clockHeader-beatHeader+8:], uint32(t.echo))
-		h = timingHeader
-	}
-	binary.BigEndian.PutUint16(w.buf[2:], uint16(h))
-	return slices.Insert(w.buf, beatHeader, more[:h-beatHeader]...)
+	binary.BigEndian.PutUint64(w.buf[clockAt:], uint64(max(disk.wallMs, 0)))
+	binary.BigEndian.PutUint32(w.buf[timingAt:], uint32(disk.timing.sent))
+	binary.BigEndian.PutUint32(w.buf[timingAt+4:], uint32(disk.timing.node))
+	binary.BigEndian.PutUint32(w.buf[timingAt+8:], uint32(disk.timing.echo))
+	return w.buf
 }
 
 func (w *writer) digest(id, part uint32, last bool, seq uint64) []byte {

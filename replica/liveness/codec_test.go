@@ -22,12 +22,14 @@ func TestGoldenFrames(t *testing.T) {
 	beat.add(item{group: kafkaproto.PartitionID{Topic: topicA, Partition: 4}, term: 1, seq: 9, resigned: true}, MaxBody)
 	digest := newWriter(kindDigest, 1, 0)
 	digest.add(item{group: kafkaproto.PartitionID{Topic: topicB}, term: 1, seq: 2}, MaxBody)
+	sender := disk{age: 1500, space: Space{Free: 0x11, Reserve: 0x12}, wallMs: 0x13, timing: timing{sent: 0x14, node: 0x15, echo: 0x16}}
 	cases := []struct {
 		name string
 		body []byte
 		want string
 	}{
-		{"beat", beat.beat(disk{age: 1500}, 7, 9), "01010025" + "0102030405060708" + "00000002" + "000005dc" + "00" + "0000000000000007" + "0000000000000009" +
+		{"beat", beat.beat(sender, 7, 9), "01010049" + "0102030405060708" + "00000002" + "000005dc" + "00" + "0000000000000007" + "0000000000000009" +
+			"0000000000000011" + "0000000000000012" + "0000000000000013" + "00000014" + "00000015" + "00000016" +
 			"00" + "aa000000000000000000000000000001" + "03" + "ac02" + "08" + "03" + "01" + "02" + "c801" + "03" + "04" + "01" + "09" + "00"},
 		{"digest", digest.digest(5, 6, true, 2), "01020021" + "0000000000000001" + "00000001" + "00000005" + "00000006" + "01" + "0000000000000002" +
 			"00" + "bb000000000000000000000000000002" + "00" + "01" + "02" + "00"},

@@ -38,12 +38,12 @@
 //
 // # Clocks
 //
-// A beat carries its sender's wall clock, which older releases skip. Clocks returns the estimates. No decision of the
+// A beat carries its sender's wall clock. Clocks returns the estimates. No decision of the
 // machine depends on them.
 //
 // # Round trips
 //
-// Beats also measure the round trip to each peer from release 0.8 (roundtrip.go). Only the times of campaigns follow it.
+// Beats also measure the round trip to each peer (roundtrip.go). Only the times of campaigns follow it.
 // Distance delays all beats alike, so it does not lengthen the silence between two.
 //
 // # The leader table

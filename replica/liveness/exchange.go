@@ -34,7 +34,7 @@ func (m *Machine) disk(now time.Time) disk {
 		slow:   m.slow,
 		space:  m.space,
 		wallMs: now.UnixMilli(),
-		timing: timing{present: true, sent: stampOf(now.Sub(m.began)), node: noEcho},
+		timing: timing{sent: stampOf(now.Sub(m.began)), node: noEcho},
 	}
 }
 
@@ -63,7 +63,7 @@ func (m *Machine) changes(now time.Time) [][]byte {
 	disk := m.disk(now)
 	disk.timing.node, disk.timing.echo = m.nextEcho(now)
 	from, to := m.flushed, m.flushed
-	most := m.cfg.MaxFrame - (timingHeader - beatHeader)
+	most := m.cfg.MaxFrame
 	w := newWriter(kindBeat, m.cfg.Incarnation, m.sizeHint(len(m.pending)))
 	for i, c := range m.pending {
 		if it, current := c.item(m.self); current && !w.add(it, most) {
@@ -97,7 +97,7 @@ func (e *entry) item() item {
 }
 
 // sizeHint is about what n items take, at most a frame.
-func (m *Machine) sizeHint(n int) int { return min(n*40+timingHeader-beatHeader, m.cfg.MaxFrame) }
+func (m *Machine) sizeHint(n int) int { return min(n*40, m.cfg.MaxFrame) }
 
 // sendDigest tells a peer all led groups as they are now. It is encoded at once: a list that changed
 // between the parts might lack a group that is led.

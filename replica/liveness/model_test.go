@@ -91,7 +91,7 @@ func (w *model) boot(id kafkaproto.NodeID) {
 	c := config(id, w.incarnation[id])
 	c.Random = rand.New(rand.NewPCG(uint64(id), w.incarnation[id]))
 	w.m[id] = New(c, w.now)
-	w.m[id].cfg.MaxFrame = timingHeader + 29 // a digest takes several frames
+	w.m[id].cfg.MaxFrame = beatHeader + 29 // a digest takes several frames
 	w.m[id].SetPeers(w.now, w.ids)
 	w.seen[id] = map[kafkaproto.PartitionID]kafkaproto.LeaderEpoch{}
 	w.history[w.life(id)] = map[kafkaproto.PartitionID][]told{}

@@ -31,10 +31,9 @@ func stampOf(d time.Duration) stamp { return stamp(d.Microseconds()) }
 
 // timing is the part of a beat that measures round trips.
 type timing struct {
-	present bool // false in a beat of release 0.7 or earlier
-	sent    stamp
-	node    kafkaproto.NodeID // whose stamp echo is
-	echo    stamp
+	sent stamp
+	node kafkaproto.NodeID // whose stamp echo is
+	echo stamp
 }
 
 // roundTrip is the measurement of the link to a peer.
@@ -84,15 +83,11 @@ func (m *Machine) nextEcho(now time.Time) (kafkaproto.NodeID, stamp) {
 func (m *Machine) noteTiming(now time.Time, p *peer, t timing) {
 	r := &p.roundTrip
 	before := r.estimate()
-	if t.present {
-		r.theirs = t.sent
-		r.heardAt = now
-	} else {
-		*r = roundTrip{} // the peer was rolled back
-	}
+	r.theirs = t.sent
+	r.heardAt = now
 
 	// An echo from the future belongs to an earlier start of this broker.
-	if micros := int32(stampOf(now.Sub(m.began)) - t.echo); t.present && t.node == m.cfg.Node && micros >= 0 {
+	if micros := int32(stampOf(now.Sub(m.began)) - t.echo); t.node == m.cfg.Node && micros >= 0 {
 		r.add(now, time.Duration(max(micros, 1))*time.Microsecond) // zero means unknown
 	}
 	if r.estimate() != before {

@@ -93,8 +93,6 @@ func TestRoundTripsFollowTheNetwork(t *testing.T) {
 	near.RoundTrip, far.RoundTrip = 30*ms, 30*ms
 	d.expect("after a change of routes", near, far)
 
-	receive(t, d.m[1], d.now, 3, newWriter(kindBeat, 1, 0).beat(disk{wallMs: d.now.UnixMilli()}, 0, 0))
-	d.expect("after a beat of release 0.7", near)
 	d.m[1].Take()
 	d.m[1].SetPeers(d.now, []kafkaproto.NodeID{1, 3})
 	if got := d.m[1].Take().RoundTrips; !slices.Equal(got, []PeerRoundTrip{{Node: 2}}) {

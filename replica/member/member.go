@@ -227,12 +227,7 @@ func (m *Member) handOn(out *liveness.Output) {
 func (m *Member) advance() {
 	full := m.engine.Full()
 	free, reserve := m.engine.FreeSpace()
-	incarnation := m.o.Incarnation
-	if tcp, ok := m.o.Transport.(interface{ Incarnation() uint64 }); ok { // it may have raised the number
-		incarnation = tcp.Incarnation()
-	}
 	m.with(func(l *liveness.Machine) {
-		l.SetIncarnation(incarnation)
 		m.creditRounds(l)
 		l.DiskFull(full)
 		l.DiskSlow(m.engine.DiskSlow())

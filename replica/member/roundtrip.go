@@ -13,7 +13,7 @@ type roundTripFollower interface {
 }
 
 // RoundTrips returns the network's round trip to each peer that is up, by node id. It is the shortest of the last
-// seconds, so load does not lengthen it. A peer of release 0.7 or earlier is missing, and so is one that has just connected.
+// seconds, so load does not lengthen it. A peer that has just connected is missing.
 func (m *Member) RoundTrips() []liveness.PeerRoundTrip {
 	m.mu.Lock()
 	defer m.mu.Unlock()

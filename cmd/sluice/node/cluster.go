@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -58,16 +59,11 @@ func seedsOf(s *config.Static, cfg *config.Broker) []string {
 	return quorum.SeedsOf(cfg.Peer.Seeds, s)
 }
 
-// newIncarnation draws the number of this start. Only releases up to 0.5 compare its size, with a time in nanoseconds.
-// Staying within a millisecond of that lets this broker roll back among them.
-func newIncarnation(c clock.Clock) uint64 {
-	return uint64(c.Now().UnixNano()) + rand.Uint64N(uint64(time.Millisecond))
-}
-
 // join finds the cluster, or founds it; when it returns this broker has a number.
 func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	cfg := n.config.Broker()
-	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: newIncarnation(n.o.Machine.clock()), inviter: task.NewGroup(n.o.Machine.clock(), nil)}
+	incarnation := 1 + rand.Uint64N(math.MaxInt64) // Zero means none.
+	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: incarnation, inviter: task.NewGroup(n.o.Machine.clock(), nil)}
 	var err error
 	if c.shared, err = n.chooseSharedPort(fsys, joined); err != nil {
 		return err
