@@ -71,8 +71,8 @@ func (c *collector) collectPeers(s *sink) {
 			in, out = in+p.Received, out+p.Sent
 		}
 	}
-	if c.Broker.RoundTrips != nil {
-		for _, r := range c.Broker.RoundTrips() {
+	if c.Broker.Node != nil {
+		for _, r := range c.Broker.Node.RoundTrips() {
 			s.set("sluice_peer_round_trip_seconds", r.Ms/1000, strconv.Itoa(int(r.Node)))
 		}
 	}

@@ -99,7 +99,7 @@ func (c *collector) collectTopics(s *sink) {
 // liveBrokers returns the brokers that clients can use, in the order of their ids.
 func (c *collector) liveBrokers(img *meta.Image) (ids []kafkaproto.NodeID) {
 	for _, o := range img.Brokers() {
-		if o.ID == c.Broker.NodeID || !o.Fenced && c.Broker.Hears(o.ID) || c.Broker.Leads != nil && c.Broker.Leads(o.ID) {
+		if o.ID == c.Broker.NodeID || !o.Fenced && c.Broker.Hears(o.ID) || c.Broker.Peers != nil && c.Broker.Peers.Leads(o.ID) {
 			ids = append(ids, o.ID)
 		}
 	}

@@ -55,11 +55,11 @@ func (r *Request) respondWhenOpen(topics []string, resp kmsg.Response) {
 }
 
 func (b *Broker) afterOpening(topics []string, done func()) {
-	if b.WhenOpen == nil {
+	if b.Peers == nil {
 		done()
 		return
 	}
-	b.WhenOpen(topics, done)
+	b.Peers.WhenOpen(topics, done)
 }
 
 func newTopic(t *kmsg.CreateTopicsRequestTopic) meta.NewTopic {

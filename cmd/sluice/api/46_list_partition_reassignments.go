@@ -30,20 +30,15 @@ func (b *Broker) listPartitionReassignments(r *Request) {
 			resp.Topics = appendReassigning(resp.Topics, t, slices.Compact(asked.Partitions))
 		}
 	}
-	if source, ok := b.Health.(copySource); ok && ext.Copies.Has(&req.UnknownTags) {
+	if b.Node != nil && ext.Copies.Has(&req.UnknownTags) {
 		// As in Kafka, Describe on the cluster reveals the topics of reassignments. It does not reveal those of rebuilds.
-		report := source.Copies()
+		report := b.Node.Copies()
 		report.Copies = slices.DeleteFunc(slices.Clone(report.Copies), func(c ext.Copy) bool {
 			return c.Rebuild && !r.permits(acl.Describe, acl.Topic(c.Topic))
 		})
 		ext.Copies.Put(&resp.UnknownTags, report)
 	}
 	r.Respond(resp)
-}
-
-// copySource is an optional part of Health, whose methods are released.
-type copySource interface {
-	Copies() ext.CopyReport
 }
 
 // appendReassigning adds a topic with those of its partitions that move, if there are any.

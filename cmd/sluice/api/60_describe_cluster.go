@@ -67,7 +67,7 @@ func (b *Broker) describeCluster(r *Request) {
 		cb.NodeID, cb.Host, cb.Port, cb.Rack, cb.IsFenced = n.id, n.host, n.port, n.rack, n.fenced && req.IncludeFencedBrokers
 		resp.Brokers = append(resp.Brokers, cb)
 	}
-	if b.Health == nil || !asksForHealth(req) {
+	if b.Node == nil || !asksForHealth(req) {
 		r.Respond(resp)
 		return
 	}

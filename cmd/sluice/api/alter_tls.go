@@ -20,7 +20,7 @@ func (b *Broker) removeInvalidTLS(cmd *meta.AlterConfigs) (rejected []meta.Alter
 	checked := map[int64]bool{}
 	cmd.Resources = slices.DeleteFunc(slices.Clone(cmd.Resources), func(res meta.AlterResource) bool {
 		id, err := strconv.ParseInt(res.Name, 10, 32)
-		if res.Type != meta.ResourceBroker || err != nil || b.ValidateTLS == nil {
+		if res.Type != meta.ResourceBroker || err != nil || b.Node == nil {
 			return false
 		}
 		if err = b.checkCordon(kafkaproto.NodeID(id), res.Ops); err == nil {
@@ -71,7 +71,7 @@ func (b *Broker) checkTLSUpdate(id int64, ops []meta.AlterOp, replace, repeated 
 	if err != nil {
 		return err
 	}
-	if err := b.ValidateTLS(next, set); err != nil {
+	if err := b.Node.ValidateTLS(next, set); err != nil {
 		return kafkaproto.Faultf(kerr.InvalidRequest, "Invalid listener, TLS or SASL configuration: %v", err)
 	}
 	return nil

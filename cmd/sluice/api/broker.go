@@ -1,10 +1,7 @@
 package api
 
 import (
-	"context"
-	"io"
 	"log/slog"
-	"net"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -14,7 +11,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/throttle"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
@@ -24,10 +20,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
-	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
-	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -56,23 +50,12 @@ type Broker struct {
 	Schemas    *catalog.Catalog
 	Fields     *field.Resolver // may be nil
 	Peers      Peers           // nil on a broker that is alone
-	// Leads reports whether another broker is alive and leads a partition. It may be nil.
-	Leads func(kafkaproto.NodeID) bool
-	// WhenOpen calls done once this broker has tried to open all its replicas of the topics. It is nil if the controller
-	// always replies after that.
-	WhenOpen func(topics []string, done func())
-	// FirstQueued returns the first partition of a topic that this broker has not tried to open yet. It may be nil.
-	FirstQueued func(*meta.Topic) int
-	// Stream has another broker answer at length (MethodFind); nil on one that is alone.
-	Stream    func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error)
-	Clock     clock.Clock
-	Log       *slog.Logger
-	NodeID    kafkaproto.NodeID
-	ClusterID string
+	Clock      clock.Clock
+	Log        *slog.Logger
+	NodeID     kafkaproto.NodeID
+	ClusterID  string
 	// Advertise gives the address that a client on this connection reaches the broker at.
 	Advertise func(c *server.Conn) (host string, port int32)
-	// IsContainerHost, if set, reports whether a client may have come through a published port of the broker's container.
-	IsContainerHost func(client net.IP) bool
 
 	Authorizer *authz.Authorizer // nil if ACLs are not enforced
 	Lease      *authz.Lease      // nil unless sluice.security.max.staleness.ms is set in a cluster
@@ -80,8 +63,6 @@ type Broker struct {
 
 	// Authn verifies credentials. If it is nil, SASL listeners reject every login.
 	Authn *authn.Service
-	// ValidateTLS, if set, checks proposed dynamic TLS and SASL settings of this broker. set names the keys that the request sets.
-	ValidateTLS func(dynamic map[string]string, set []string) error
 
 	Quotas  *throttle.Meter // nil if quotas are not enforced
 	Loggers *loggers.Levels // may be nil
@@ -90,24 +71,12 @@ type Broker struct {
 	Registry     *registry.Registry
 	RegistryURLs []url.URL
 
-	// Report returns a node's part of sluice cluster report. It may be nil.
-	Report func(context.Context, kafkaproto.NodeID) (ext.NodeReport, error)
-	// Obstacles returns this broker's and the dedicated controllers' reasons against a rolling restart. It may be nil.
-	Obstacles func(context.Context) []string
-	// Unready names the checks of /readyz that fail. It asks no other node, and may be nil.
-	Unready func() []string
-	// Latency returns the recent produce latency. It may be nil.
-	Latency func() samples.Latency
-	// RoundTrips returns the measured round trips to other nodes. It may be nil.
-	RoundTrips func() []samples.RoundTrip
-	// Traffic returns the rates that the active controller balances by. It is nil on a single-node broker.
-	Traffic func(context.Context) (balancer.Traffic, error)
 	// Unapplied returns one line for each declared resource that the broker has failed to apply. It may be nil.
 	Unapplied func() string
 
 	Features *host.Parts // may be nil
 	Cluster  *host.Peers // sends requests to the features of any broker; may be nil
-	Health   Health      // may be nil
+	Node     Node        // nil in a simulation
 
 	Scheduler Scheduler // nil except in a simulation
 

@@ -32,8 +32,8 @@ func (s *brokerStates) of(node kafkaproto.NodeID) *brokerState {
 // read asks for the doubt first. A doubted broker that goes down meanwhile is then doubted or unheard, and never healthy.
 func (s *brokerStates) read(node kafkaproto.NodeID) *brokerState {
 	state := brokerState{node: node}
-	if links, ok := s.b.Peers.(peerLinks); ok && node != s.b.NodeID {
-		state.doubted = links.Doubted(node)
+	if s.b.Peers != nil && node != s.b.NodeID {
+		state.doubted = s.b.Peers.Doubted(node)
 	}
 	state.heard = s.b.hears(node)
 	state.up = state.heard || s.b.up(node)

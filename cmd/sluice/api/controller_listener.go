@@ -167,10 +167,7 @@ func (b *Broker) tagControllers(r *Request, request, response *kmsg.Tags) {
 
 // hears is stricter than up, which takes every node to be up while this broker reaches no majority of them.
 func (b *Broker) hears(n kafkaproto.NodeID) bool {
-	if p, ok := b.Peers.(interface{ Alive(kafkaproto.NodeID) bool }); ok && n != b.NodeID {
-		return p.Alive(n)
-	}
-	return b.up(n)
+	return n == b.NodeID || (b.Peers != nil && b.Peers.Alive(n))
 }
 
 // runs is up, except for a fenced node that this broker does not hear. Otherwise one of two nodes could never be unregistered.

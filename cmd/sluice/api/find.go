@@ -227,7 +227,7 @@ func (f *finding) round(ctx context.Context, partitions []int32) (left []int32) 
 		switch {
 		case ok && lead.Node == f.b.NodeID && p != nil && p.Leadership().Ready:
 			here = append(here, n)
-		case ok && lead.Node != f.b.NodeID && f.b.Stream != nil:
+		case ok && lead.Node != f.b.NodeID && f.b.Peers != nil:
 			far[lead.Node] = append(far[lead.Node], n)
 		default:
 			left = append(left, n)
@@ -428,7 +428,7 @@ func (f *finding) askOne(ctx context.Context, node kafkaproto.NodeID, partitions
 		}
 		req.Query.Next = next.String()
 	}
-	r, err := f.b.Stream(ctx, node, MethodFind, req.AppendTo(nil))
+	r, err := f.b.Peers.OpenStream(ctx, node, MethodFind, req.AppendTo(nil))
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,7 @@ func TestLookupWaitsForSlowLeaderThatIsAlive(t *testing.T) {
 			}
 			r.broker.PublishTopics(r.broker.Controller.Image())
 			peers.leaders[id] = liveness.Leader{Node: 8, Term: 5, Live: true}
-			r.broker.Stream = func(ctx context.Context, node kafkaproto.NodeID, _ uint16, _ []byte) (io.ReadCloser, error) {
+			peers.stream = func(ctx context.Context, node kafkaproto.NodeID) (io.ReadCloser, error) {
 				if peers.setDown(node, c.down); c.down {
 					delete(peers.leaders, id)
 				}

@@ -17,13 +17,6 @@ import (
 // followerPatience is how long a follower serves caught-up consumers while it is not current. An election takes less.
 const followerPatience = 2 * time.Second
 
-// peerLinks is the part of a cluster's Peers that reports on this broker's own links.
-type peerLinks interface {
-	Direct(kafkaproto.NodeID) bool
-	Doubted(kafkaproto.NodeID) bool
-	Reconnecting(kafkaproto.NodeID) bool
-}
-
 // isolated reports whether this broker reaches no majority of the nodes.
 func (b *Broker) isolated() bool {
 	return b.Cluster != nil && b.Cluster.Isolated()
@@ -122,8 +115,7 @@ func (b *Broker) followerStanding(id kafkaproto.PartitionID) standing {
 // receivesFrom reports whether this broker can take a leader's records. The ISR shows a failed link or a full disk only
 // after replica.lag.time.max.ms.
 func (b *Broker) receivesFrom(leader kafkaproto.NodeID) bool {
-	links, ok := b.Peers.(peerLinks)
-	return (!ok || links.Direct(leader)) && !b.Engine.Full()
+	return (b.Peers == nil || b.Peers.Direct(leader)) && !b.Engine.Full()
 }
 
 // referralClient returns what the request's version implies about its sender.

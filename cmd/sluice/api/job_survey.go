@@ -47,8 +47,8 @@ func (b *Broker) reportJobs(r *Request, tags *kmsg.Tags) {
 	report.Tokens = authz.TokensKnownTo(img, q.Block, b.nowMs())
 	b.spawn(func() { // It waits for the other brokers.
 		var open samples.Report
-		if b.Health != nil {
-			open = b.Health.Activity(connContext{context.Background(), r.Conn}, samples.Query{Principal: q.Block})
+		if b.Node != nil {
+			open = b.Node.Activity(connContext{context.Background(), r.Conn}, samples.Query{Principal: q.Block})
 		}
 		report.Name = b.Authorizer.MatchName(img, q.Block, b.Authn.PlainPrincipals(), open.Logins)
 		b.surveyJobs(r, q, respond)

@@ -9,19 +9,17 @@ import (
 
 // tagLatency adds the recent produce latency to a DescribeCluster response, if the request asks for it.
 func (b *Broker) tagLatency(r *Request, request, response *kmsg.Tags) {
-	if b.Latency == nil || !ext.Latency.Has(request) {
+	if b.Node == nil || !ext.Latency.Has(request) {
 		return
 	}
 
 	report := ext.LatencyReport{Denied: !r.permits(acl.Describe, acl.Cluster())}
 	if !report.Denied {
-		report.Latency = b.Latency()
+		report.Latency = b.Node.Latency()
 		if s := report.Latency.Slowed; s != nil {
 			s.Restrict(func(topic string) bool { return r.permits(acl.Describe, acl.Topic(topic)) })
 		}
-		if b.RoundTrips != nil {
-			report.RoundTrips = b.RoundTrips()
-		}
+		report.RoundTrips = b.Node.RoundTrips()
 	}
 	ext.Latency.Put(response, report)
 }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"iter"
 	"slices"
 	"sync"
 
@@ -11,17 +10,10 @@ import (
 	"github.com/sluicelog/sluice/replica/liveness"
 )
 
-// leaderTable is the part of a cluster's Peers that reads the leaders of whole topics. Unlike Peers.Leader, it does not
-// omit a doubted leader.
-type leaderTable interface {
-	Leaders(iter.Seq2[kafkaproto.TopicID, []liveness.Leader])
-}
-
 // leaderList finds the leaders of many partitions, without a lock or an allocation for each. Add the topics, call read,
 // and then findLeader for their partitions. Requests reuse its memory but none of its contents, so it is no cache.
 type leaderList struct {
 	brokers brokerStates
-	table   leaderTable // nil if Peers has none
 	topics  []listedTopic
 	size    int               // the number of their partitions
 	leaders []liveness.Leader // from table, for all those partitions
@@ -42,7 +34,6 @@ var leaderLists = sync.Pool{New: func() any { return new(leaderList) }}
 func (b *Broker) newLeaderList() *leaderList {
 	l := leaderLists.Get().(*leaderList)
 	l.brokers.b = b
-	l.table, _ = b.Peers.(leaderTable)
 	return l
 }
 
@@ -86,12 +77,13 @@ func (l *leaderList) read() {
 		t.readLocal(l.brokers.b, l.local[t.first:][:len(t.partitions)])
 	}
 
-	if l.table == nil {
+	peers := l.brokers.b.Peers
+	if peers == nil {
 		return
 	}
 
 	l.leaders = slices.Grow(l.leaders[:0], l.size)[:l.size]
-	l.table.Leaders(func(yield func(kafkaproto.TopicID, []liveness.Leader) bool) {
+	peers.Leaders(func(yield func(kafkaproto.TopicID, []liveness.Leader) bool) {
 		for i := range l.topics {
 			t := &l.topics[i]
 			if !yield(t.id, l.leaders[t.first:][:len(t.partitions)]) {
@@ -112,17 +104,14 @@ func (l *leaderList) findLeader(p *knownPartition, topic, n int) {
 
 	here := &l.local[t.first+n]
 	p.here = here.condition
-	switch {
-	case here.Leading || b.Peers == nil:
+	if here.Leading || b.Peers == nil {
 		p.takeOwnLeadership(b.NodeID, here)
 		return
-	case l.table == nil:
-		p.last, p.led = b.Peers.Leader(p.id)
-	default:
-		p.last = l.leaders[t.first+n]
-		leader := l.brokers.of(p.last.Node)
-		p.led = p.last.Live && leader.heard && !leader.doubted
 	}
+
+	p.last = l.leaders[t.first+n]
+	leader := l.brokers.of(p.last.Node)
+	p.led = p.last.Live && leader.heard && !leader.doubted
 
 	if here.Epoch > p.last.Term {
 		p.last, p.led = laterLeader(here, p.last, l.brokers.of(here.Leader).up)

@@ -19,7 +19,7 @@ import (
 	"github.com/sluicelog/sluice/replica/liveness"
 )
 
-// tabledPeers is others with the optional methods of a real cluster. It counts the calls that would take the membership's lock.
+// tabledPeers is others with doubted brokers. It counts the calls that would take the membership's lock.
 type tabledPeers struct {
 	*others
 	doubted map[kafkaproto.NodeID]bool
@@ -32,9 +32,9 @@ func (r *rig) withTabledPeers() *tabledPeers {
 	return p
 }
 
-func (p *tabledPeers) Direct(n kafkaproto.NodeID) bool     { return p.Up(n) }
-func (p *tabledPeers) Reconnecting(kafkaproto.NodeID) bool { return false }
-func (p *tabledPeers) Doubted(n kafkaproto.NodeID) bool    { return p.Up(n) && p.doubted[n] }
+func (p *tabledPeers) Direct(n kafkaproto.NodeID) bool  { return p.Up(n) }
+func (p *tabledPeers) Alive(n kafkaproto.NodeID) bool   { return p.Up(n) }
+func (p *tabledPeers) Doubted(n kafkaproto.NodeID) bool { return p.Up(n) && p.doubted[n] }
 
 func (p *tabledPeers) Up(n kafkaproto.NodeID) bool {
 	p.mu.Lock()

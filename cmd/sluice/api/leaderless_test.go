@@ -1,6 +1,7 @@
 package api
 
 import (
+	"iter"
 	"sync"
 	"testing"
 	"time"
@@ -32,6 +33,10 @@ func (v *voting) Leader(id kafkaproto.PartitionID) (liveness.Leader, bool) {
 		v.asked[id] = at
 	}
 	return liveness.Leader{Node: 8, Term: v.term, Live: true}, time.Since(at) >= v.after
+}
+
+func (v *voting) Leaders(topics iter.Seq2[kafkaproto.TopicID, []liveness.Leader]) {
+	fillLeaders(v, topics)
 }
 
 // TestWaitsForTheLeader: while a partition changes hands, who writes, reads or asks is answered when the new

@@ -32,7 +32,7 @@ func (r *Request) noteLoopback(nodes []brokerAddress) {
 	reason := fmt.Sprintf("the client connects from another machine, but is sent to %s for broker %d, which is its own machine",
 		nodes[i].hostPort(), nodes[i].id)
 	remedy := "unless that port is forwarded there, set advertised.listeners to an address that the client can reach"
-	if b.IsContainerHost != nil && b.IsContainerHost(client.IP) {
+	if b.Node != nil && b.Node.IsContainerHost(client.IP) {
 		kind = samples.HostSentToLocalhost
 		reason = fmt.Sprintf("the client connects from the container's host, and is sent to %s for broker %d", nodes[i].hostPort(), nodes[i].id)
 		remedy = "nothing if the broker is published under that port; otherwise set advertised.listeners to the address that the client uses"

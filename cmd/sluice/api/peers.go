@@ -1,13 +1,18 @@
 package api
 
 import (
+	"context"
 	"errors"
+	"io"
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
+	"github.com/sluicelog/sluice/controller/balancer"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -23,6 +28,29 @@ type Peers interface {
 	// Elect has the leader of partitions hand them to other brokers, and waits for that. The errors are in
 	// the order of the elections.
 	Elect(leader kafkaproto.NodeID, all []engine.Election) []error
+
+	// Leaders fills in the leaders of whole topics. Unlike Leader, it does not omit a doubted leader.
+	Leaders(iter.Seq2[kafkaproto.TopicID, []liveness.Leader])
+	// Leads reports whether another broker is alive and leads a partition.
+	Leads(kafkaproto.NodeID) bool
+	// Alive reports whether this broker receives a node's heartbeats.
+	Alive(kafkaproto.NodeID) bool
+	// Direct reports whether this broker's own link to a node works.
+	Direct(kafkaproto.NodeID) bool
+	// Doubted reports whether a node is about to be declared down.
+	Doubted(kafkaproto.NodeID) bool
+	// Reconnecting reports whether the connection to a node has just broken.
+	Reconnecting(kafkaproto.NodeID) bool
+
+	// WhenOpen calls done once this broker has tried to open all its replicas of the topics. A single node needs no such
+	// call, because its controller replies after that.
+	WhenOpen(topics []string, done func())
+	// FirstQueued returns the first partition of a topic that this broker has not tried to open yet.
+	FirstQueued(*meta.Topic) int
+	// OpenStream sends a request with a long response, such as MethodFind, to another broker.
+	OpenStream(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error)
+	// Traffic returns the rates that the active controller balances by.
+	Traffic(context.Context) (balancer.Traffic, error)
 }
 
 // up tells whether a broker lives.
@@ -114,7 +142,7 @@ func (b *Broker) registered(c *server.Conn) []brokerAddress {
 			continue // it cannot be reached from there
 		}
 		a := brokerAddress{id: int32(n.ID), host: at.Host, port: at.Port, fenced: n.Fenced || !b.Peers.Up(n.ID)}
-		a.listed = !a.fenced || b.Leads != nil && b.Leads(n.ID)
+		a.listed = !a.fenced || b.Peers.Leads(n.ID)
 		if n.Rack != "" {
 			a.rack = &n.Rack
 		}

@@ -1,10 +1,15 @@
 package api
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"iter"
+	"slices"
 	"sync"
 	"testing"
 
+	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -17,6 +22,9 @@ type others struct {
 	down    map[kafkaproto.NodeID]bool
 	leaders map[kafkaproto.PartitionID]liveness.Leader
 	elect   func(leader kafkaproto.NodeID, all []engine.Election) []error
+	leading []kafkaproto.NodeID
+	stream  func(ctx context.Context, to kafkaproto.NodeID) (io.ReadCloser, error)
+	traffic func() balancer.Traffic
 }
 
 func (o *others) Up(n kafkaproto.NodeID) bool {
@@ -47,6 +55,35 @@ func (o *others) setLeader(id kafkaproto.PartitionID, l liveness.Leader) {
 func (o *others) Elect(leader kafkaproto.NodeID, all []engine.Election) []error {
 	return o.elect(leader, all)
 }
+
+func (o *others) Leaders(topics iter.Seq2[kafkaproto.TopicID, []liveness.Leader]) {
+	fillLeaders(o, topics)
+}
+
+// fillLeaders implements Peers.Leaders through Peers.Leader.
+func fillLeaders(p Peers, topics iter.Seq2[kafkaproto.TopicID, []liveness.Leader]) {
+	for topic, leaders := range topics {
+		for n := range leaders {
+			lead, led := p.Leader(kafkaproto.PartitionID{Topic: topic, Partition: int32(n)})
+			lead.Live = led
+			leaders[n] = lead
+		}
+	}
+}
+
+func (o *others) Leads(n kafkaproto.NodeID) bool      { return slices.Contains(o.leading, n) }
+func (o *others) Alive(n kafkaproto.NodeID) bool      { return o.Up(n) }
+func (o *others) Direct(kafkaproto.NodeID) bool       { return true }
+func (o *others) Doubted(kafkaproto.NodeID) bool      { return false }
+func (o *others) Reconnecting(kafkaproto.NodeID) bool { return false }
+func (o *others) WhenOpen(_ []string, done func())    { done() }
+func (o *others) FirstQueued(t *meta.Topic) int       { return len(t.Partitions) }
+
+func (o *others) OpenStream(ctx context.Context, to kafkaproto.NodeID, _ uint16, _ []byte) (io.ReadCloser, error) {
+	return o.stream(ctx, to)
+}
+
+func (o *others) Traffic(context.Context) (balancer.Traffic, error) { return o.traffic(), nil }
 
 // withOthers gives the rig's broker two peers, 8 and 9.
 func (r *rig) withOthers() *others {
@@ -106,8 +143,7 @@ func TestFencedBrokers(t *testing.T) {
 // TestFencedLeaderIsListed: clients cannot use a partition whose leader is not among the brokers.
 func TestFencedLeaderIsListed(t *testing.T) {
 	r := newRig(t, rigOptions{})
-	r.withOthers()
-	r.broker.Leads = func(n kafkaproto.NodeID) bool { return n == 8 }
+	r.withOthers().leading = []kafkaproto.NodeID{8}
 	for id := kafkaproto.NodeID(8); id <= 9; id++ {
 		if _, err := r.broker.Controller.Do(meta.ChangeBroker{ID: id, Change: meta.FenceBroker}); err != nil {
 			t.Fatal(err)

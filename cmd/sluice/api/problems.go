@@ -13,15 +13,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// Health is what a broker reports about itself in the tags of DescribeCluster. Both methods can wait for other brokers.
-type Health interface {
-	// Problems returns this broker's problems, and optionally those of the dedicated controllers. It omits stuck queues,
-	// whose details depend on the client's permissions.
-	Problems(ctx context.Context, withControllers bool) []host.Problem
-	// Activity adds up the samples of all brokers.
-	Activity(ctx context.Context, q samples.Query) samples.Report
-}
-
 // maxProgressQuery is the size in bytes of a query for a group and a few thousand topics.
 const maxProgressQuery = 256 << 10
 
@@ -34,14 +25,14 @@ func asksForHealth(req *kmsg.DescribeClusterRequest) bool {
 func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
 	ctx, may := connContext{context.Background(), r.Conn}, func(resource acl.Resource) bool { return r.permits(acl.Describe, resource) }
 	if ext.Problems.Has(request) {
-		all := b.Health.Problems(ctx, may(acl.Cluster()))
+		all := b.Node.Problems(ctx, may(acl.Cluster()))
 		for _, s := range b.Shares.Stuck() {
 			all = append(all, r.redactStuck(s).Problem())
 		}
 		ext.Problems.Put(response, ext.ProblemList{Problems: host.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())})
 	}
-	if ext.Obstacles.Has(request) && b.Obstacles != nil {
-		ext.Obstacles.Put(response, b.Obstacles(ctx))
+	if ext.Obstacles.Has(request) {
+		ext.Obstacles.Put(response, b.Node.Obstacles(ctx))
 	}
 	if ext.Decisions.Has(request) {
 		visible := r.withoutHiddenSettings(b.decisions.Visible(int32(b.NodeID), may))
@@ -51,7 +42,7 @@ func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
 		return
 	}
 	if q, err := ext.Progress.Query(request); err == nil && may(acl.Group(q.Group)) {
-		report := b.Health.Activity(ctx, samples.Query{
+		report := b.Node.Activity(ctx, samples.Query{
 			Until: samples.LastSlot(b.Clock.Now()), Slots: samples.Slots, Groups: []string{q.Group}, Topics: q.Topics, Progress: true,
 		})
 		report.Restrict(may)

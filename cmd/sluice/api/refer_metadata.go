@@ -181,13 +181,12 @@ func (b *Broker) storedAs(topic kafkaproto.TopicID, partition int32) kafkaproto.
 // namesReconnecting reports whether a response names a leader whose connection has just broken. Clients notice a killed
 // broker as early as this one does, and franz-go keeps an outdated response for 5 s.
 func (b *Broker) namesReconnecting(resp *kmsg.MetadataResponse) bool {
-	links, ok := b.Peers.(peerLinks)
-	if !ok {
+	if b.Peers == nil {
 		return false
 	}
 
 	for _, broker := range resp.Brokers {
-		if !links.Reconnecting(kafkaproto.NodeID(broker.NodeID)) {
+		if !b.Peers.Reconnecting(kafkaproto.NodeID(broker.NodeID)) {
 			continue
 		}
 

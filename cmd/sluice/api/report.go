@@ -14,7 +14,7 @@ import (
 // serveReport responds to a DescribeCluster request that has ext.Report, and reports whether it has.
 func (b *Broker) serveReport(r *Request, tags *kmsg.Tags) bool {
 	const maxQueryBytes = 16
-	if b.Report == nil || ext.Report.Size(tags) > maxQueryBytes {
+	if b.Node == nil || ext.Report.Size(tags) > maxQueryBytes {
 		return false
 	}
 	node, err := ext.Report.Query(tags)
@@ -26,7 +26,7 @@ func (b *Broker) serveReport(r *Request, tags *kmsg.Tags) bool {
 		return true
 	}
 	b.spawn(func() {
-		report, err := b.Report(connContext{context.Background(), r.Conn}, kafkaproto.NodeID(node))
+		report, err := b.Node.Report(connContext{context.Background(), r.Conn}, kafkaproto.NodeID(node))
 		if err != nil {
 			report.Missing = []string{err.Error()}
 		}

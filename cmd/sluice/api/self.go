@@ -11,11 +11,11 @@ import (
 
 // serveSelf responds to a DescribeCluster request that has the tag ext.Self, and reports whether it had.
 func (b *Broker) serveSelf(r *Request, request *kmsg.Tags) bool {
-	if !ext.Self.Has(request) || b.Unready == nil {
+	if !ext.Self.Has(request) || b.Node == nil {
 		return false
 	}
 
-	self := ext.SelfReport{Node: int32(b.NodeID), Client: r.Conn.RemoteAddr().String(), Unready: b.Unready()}
+	self := ext.SelfReport{Node: int32(b.NodeID), Client: r.Conn.RemoteAddr().String(), Unready: b.Node.Unready()}
 	if !b.controllerEndpoint.serves(r.Conn) {
 		host, port := b.ownAddress(r.Conn)
 		self.Advertised = net.JoinHostPort(host, strconv.Itoa(int(port)))

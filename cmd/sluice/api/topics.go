@@ -63,8 +63,8 @@ func (b *Broker) PublishTopics(img *meta.Image) {
 		for i := range source.Partitions {
 			nt.Partitions[i] = b.Engine.ByID(nt.PartitionID(int32(i)))
 		}
-		if b.FirstQueued != nil {
-			nt.queued = len(source.Partitions) - b.FirstQueued(source)
+		if b.Peers != nil {
+			nt.queued = len(source.Partitions) - b.Peers.FirstQueued(source)
 			b.renewPatience(nt)
 		}
 		if t.IsView() && !b.openViews(nt, t.Config[config.ViewFilter]) {

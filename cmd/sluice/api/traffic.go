@@ -12,7 +12,7 @@ import (
 
 // serveTraffic responds to a DescribeCluster request that has ext.Traffic, and reports whether it has.
 func (b *Broker) serveTraffic(r *Request, tags *kmsg.Tags) bool {
-	if b.Traffic == nil || !ext.Traffic.Has(tags) {
+	if b.Peers == nil || !ext.Traffic.Has(tags) {
 		return false
 	}
 	if err := cmp.Or(b.checkAnonymous(r), r.check(acl.Describe, acl.Cluster())); err != nil {
@@ -30,7 +30,7 @@ func (b *Broker) serveTraffic(r *Request, tags *kmsg.Tags) bool {
 }
 
 func (b *Broker) trafficReport(r *Request) ext.TrafficReport {
-	traffic, err := b.Traffic(connContext{context.Background(), r.Conn})
+	traffic, err := b.Peers.Traffic(connContext{context.Background(), r.Conn})
 	if err != nil {
 		return ext.TrafficReport{Error: err.Error()}
 	}

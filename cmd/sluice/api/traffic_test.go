@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -29,7 +28,7 @@ func TestTrafficNamesOnlyWhatMayBeDescribed(t *testing.T) {
 	for _, id := range []kafkaproto.TopicID{r.create("open", 1).ID, r.create("secret", 1).ID, {1}} {
 		traffic.Partitions = append(traffic.Partitions, balancer.Rates{ID: kafkaproto.PartitionID{Topic: id}, In: 1})
 	}
-	r.broker.Traffic = func(context.Context) (balancer.Traffic, error) { return traffic, nil }
+	r.withOthers().traffic = func() balancer.Traffic { return traffic }
 
 	r.addACLs(anonymousACL(acl.Describe, acl.Topic("open")))
 	resp := ask[*kmsg.DescribeClusterResponse](r.dial(), trafficRequest(), 0)
@@ -53,10 +52,10 @@ func TestTrafficReportsAreBounded(t *testing.T) {
 		r := newRig(t, rigOptions{quiet: true})
 		var building atomic.Int32
 		release := make(chan struct{})
-		r.broker.Traffic = func(context.Context) (balancer.Traffic, error) {
+		r.withOthers().traffic = func() balancer.Traffic {
 			building.Add(1)
 			<-release
-			return balancer.Traffic{}, nil
+			return balancer.Traffic{}
 		}
 
 		var waiting []*client

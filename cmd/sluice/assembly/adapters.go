@@ -1,8 +1,12 @@
 package assembly
 
 import (
+	"context"
+	"io"
 	"maps"
 
+	"github.com/sluicelog/sluice/controller/balancer"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/liveness"
 	"github.com/sluicelog/sluice/replica/member"
@@ -31,7 +35,10 @@ func (p controllerPeers) Leader(id kafkaproto.PartitionID) (liveness.Leader, boo
 }
 
 // clientPeers is the cluster as it is reported to clients.
-type clientPeers struct{ *member.Member }
+type clientPeers struct {
+	*member.Member
+	b *Broker
+}
 
 // Up reports whether clients are sent to a broker. A broker that reaches no majority cannot tell which peers are alive,
 // so it lists all of them. Otherwise its clients would never try the majority that continues without it.
@@ -41,4 +48,15 @@ func (p clientPeers) Up(n kafkaproto.NodeID) bool { return p.Alive(n) || !p.Quor
 func (p clientPeers) Leader(id kafkaproto.PartitionID) (liveness.Leader, bool) {
 	lead, ok := p.Member.Leader(id)
 	return lead, ok && !p.Doubted(lead.Node)
+}
+
+func (p clientPeers) WhenOpen(topics []string, done func()) { p.b.partitions.whenOpen(topics, done) }
+func (p clientPeers) FirstQueued(t *meta.Topic) int         { return p.b.partitions.queue.firstQueued(t) }
+
+func (p clientPeers) OpenStream(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error) {
+	return p.b.Peers.OpenStream(ctx, to, method, body)
+}
+
+func (p clientPeers) Traffic(ctx context.Context) (balancer.Traffic, error) {
+	return p.b.peers.balancer.Traffic(ctx)
 }

@@ -172,11 +172,7 @@ func (b *Broker) Start() error {
 		b.o.Logger.Info("the cluster has ACLs for groups, which apply to the groups of sluice.oauthbearer.groups.claim", "acls", n)
 	}
 	if b.peers != nil {
-		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.Peers.OpenStream
-		b.API.WhenOpen = b.partitions.whenOpen
-		b.API.FirstQueued = b.partitions.queue.firstQueued
-		b.API.Leads = b.peers.member.Leads
-		b.API.Traffic = b.peers.balancer.Traffic
+		b.API.Peers = clientPeers{Member: b.peers.member, b: b}
 	}
 	b.startFeatures(host.BeforePartitions)
 	schemas := host.Find[*registry.Part](&b.parts)

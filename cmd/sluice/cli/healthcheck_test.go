@@ -25,7 +25,7 @@ func TestHealthcheck(t *testing.T) {
 func TestReadyWithoutReport(t *testing.T) {
 	isolated(t, func(t *testing.T) {
 		f := start(t)
-		f.node.Broker().Unready = nil
+		f.node.Broker().Node = nil
 		if r := f.run("", "healthcheck", "--ready"); r.code != 0 || !strings.Contains(r.errOut, "does not report its readiness") {
 			t.Errorf("exit %d, %q", r.code, r.errOut)
 		}

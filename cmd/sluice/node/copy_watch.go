@@ -184,7 +184,7 @@ func sendThrottle(settings *config.Broker, self kafkaproto.NodeID) *ext.Throttle
 }
 
 // Copies returns the progress of reassignments and rebuilds as of the last sample.
-func (h health) Copies() ext.CopyReport {
+func (h apiNode) Copies() ext.CopyReport {
 	report := ext.CopyReport{Broker: int32(h.n.controller.NodeID())}
 	if watch := h.n.progress.Load(); watch != nil {
 		report.Copies = load(&watch.copies.latest)

@@ -16,7 +16,6 @@ import (
 // serve binds the listeners and lets clients in.
 func (n *Node) serve(ctx context.Context) error {
 	n.serveReports()
-	n.broker.IsContainerHost = n.advertise.network.isContainerHost
 	cfg := n.config.Broker()
 	o := server.Options{
 		MaxRequestBytes: cfg.MaxRequestBytes, IdleTimeout: cfg.IdleTimeout,

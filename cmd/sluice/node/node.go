@@ -232,14 +232,11 @@ func (n *Node) assemble(ctx context.Context) error {
 	}
 	n.broker, n.groups = n.parts.API, n.parts.API.Groups
 	n.broker.Authn, n.broker.RegistryURLs = n.authn, n.registryURLs
-	n.broker.ValidateTLS, n.broker.Loggers = n.listeners.validate, n.levels
+	n.broker.Loggers = n.levels
 	n.prepared = &preparedWatch{clock: n.o.Machine.clock(), log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
-	n.broker.Health, n.broker.Obstacles = health{n}, n.obstacles
-	n.broker.Unready = n.unready
 	n.writes.n = n
-	n.broker.Latency = n.writes.latency
-	n.broker.RoundTrips = n.roundTrips
+	n.broker.Node = apiNode{n}
 	n.startRehearsals()
 	n.logins.start(n.authn)
 	n.watchProgress()

@@ -1,13 +1,11 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -157,25 +155,4 @@ func withoutBackup(img *meta.Image) (topics []string) {
 		}
 	}
 	return topics
-}
-
-// health implements api.Health.
-type health struct{ n *Node }
-
-// Problems leaves out a controller that does not respond. The client sees that it is down.
-func (h health) Problems(ctx context.Context, withControllers bool) []host.Problem {
-	if r := h.n.rehearsal.Load(); len(r.problems()) > 0 { // The operator may just have fixed them.
-		r.refresh(ctx, rehearsalPatience)
-	}
-	all := h.n.problems()
-	if withControllers {
-		for _, s := range h.n.askNodes(ctx, -1, func(o *meta.Node) bool { return !o.IsBroker() }) {
-			all = append(all, s.Value.Problems...)
-		}
-	}
-	return all
-}
-
-func (h health) Activity(ctx context.Context, q activity.Query) activity.Report {
-	return h.n.admin.ClusterActivity(ctx, q)
 }

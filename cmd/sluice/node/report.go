@@ -39,9 +39,6 @@ func (n *Node) serveReports() {
 		defer running.Unlock()
 		return n.report(ctx), nil
 	})
-	n.broker.Report = func(ctx context.Context, node kafkaproto.NodeID) (ext.NodeReport, error) {
-		return methodReport.Call(ctx, n.parts.Peers, node, struct{}{})
-	}
 }
 
 // report collects the files. Profiles are in the Protobuf format, which has call stacks but no arguments or memory contents.

@@ -85,7 +85,7 @@ func (g *Gateway) forward(ctx context.Context, caller Caller, node kafkaproto.No
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	response, err := g.Broker.Stream(ctx, node, Method, body)
+	response, err := g.Broker.Peers.OpenStream(ctx, node, Method, body)
 	if err != nil {
 		return err
 	}
