@@ -101,7 +101,7 @@ func (g *groups) ask(b *Broker, c *consumer, at int, op offsetOp) {
 		t.Topic, p.Offset = g.w.parts[0].tp.Topic, op.commit
 		t.Partitions = append(t.Partitions, p)
 		req.Topics = append(req.Topics, t)
-		b.api.Groups.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) { answer(r.Topics[0].Partitions[0].ErrorCode, op.commit) })
+		b.api.Groups.OffsetCommit(nil, req, func(r *kmsg.OffsetCommitResponse) { answer(r.Topics[0].Partitions[0].ErrorCode, op.commit) })
 		return
 	}
 	req := kmsg.NewPtrOffsetFetchRequest()

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -53,7 +54,7 @@ func (b *Broker) askForShareHints(p *Part) {
 	const conn = math.MaxUint64
 	member := new("acknowledges")
 	shares := b.api.Shares
-	shares.Fetch(conn, &kmsg.ShareFetchRequest{Version: 2, GroupID: group, MemberID: member}, nil, func(*share.FetchResult) {})
+	shares.Fetch(context.Background(), nil, conn, &kmsg.ShareFetchRequest{Version: 2, GroupID: group, MemberID: member}, nil, func(*share.FetchResult) {})
 	defer shares.Disconnected(conn)
 
 	accept := []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{1}}}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // Run lets a world live for a number of steps, heals it, and checks it.
@@ -150,7 +151,7 @@ func (w *World) faults(b *Broker) {
 	}
 	if b.up && w.chance(m.HandOver) {
 		w.note("%d hands over", b.node)
-		b.engine.HandOver()
+		b.engine.HandOver(func(*engine.Partition) bool { return false })
 	}
 	if w.chance(m.Isolate) {
 		w.isolate(b)

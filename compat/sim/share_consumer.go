@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -167,7 +168,7 @@ func (c *shareConsumer) fetch(s *shareSession) {
 	w := c.q.w
 	acks, confirm := c.begin(s)
 	requested := w.clock.Now()
-	s.broker.api.Shares.Fetch(s.conn, &kmsg.ShareFetchRequest{
+	s.broker.api.Shares.Fetch(context.Background(), nil, s.conn, &kmsg.ShareFetchRequest{
 		Version: 2, GroupID: new(c.group), MemberID: new(c.member), ShareSessionEpoch: s.epoch,
 		MaxWaitMillis: 200 * w.rng.Int32N(3), MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 1 + w.rng.Int32N(20),
 		ShareAcquireMode: int8(w.rng.IntN(2)),

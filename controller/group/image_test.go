@@ -67,7 +67,7 @@ func TestImageChanged(t *testing.T) {
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{
 			Topic: name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}},
 		}}
-		w.svc.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) {
+		w.svc.OffsetCommit(nil, req, func(r *kmsg.OffsetCommitResponse) {
 			if c := r.Topics[0].Partitions[0].ErrorCode; c != 0 {
 				t.Fatalf("commit: %s", code(c))
 			}

@@ -14,7 +14,7 @@ import (
 func (w *world) formGroup(id string, metadataBytes, assignmentBytes int) (result string) {
 	join, sync := validJoin(id), kmsg.NewPtrSyncGroupRequest()
 	join.Protocols[0].Metadata = make([]byte, metadataBytes)
-	w.svc.Join(Client{ID: "c"}, join, func(r *kmsg.JoinGroupResponse) {
+	w.svc.Join(Client{ID: "c"}, join, func() {}, func(r *kmsg.JoinGroupResponse) {
 		result, sync.Group, sync.MemberID, sync.Generation = code(r.ErrorCode), id, r.MemberID, r.Generation
 	})
 	w.clock.Advance(3 * time.Second)
@@ -24,7 +24,7 @@ func (w *world) formGroup(id string, metadataBytes, assignmentBytes int) (result
 	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{
 		{MemberID: sync.MemberID, MemberAssignment: make([]byte, assignmentBytes)},
 	}
-	w.svc.Sync(sync, func(r *kmsg.SyncGroupResponse) { result = "sync: " + code(r.ErrorCode) })
+	w.svc.Sync(nil, sync, func(r *kmsg.SyncGroupResponse) { result = "sync: " + code(r.ErrorCode) })
 	return result
 }
 

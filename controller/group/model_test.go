@@ -156,7 +156,7 @@ func (m *model) join(rt *rapid.T, c *modelConsumer) {
 	c.state = "joining"
 	c.epoch++
 	epoch, answered := c.epoch, m.asked()
-	m.w.svc.Join(Client{ID: c.name, Host: "/h"}, req, func(r *kmsg.JoinGroupResponse) {
+	m.w.svc.Join(Client{ID: c.name, Host: "/h"}, req, func() {}, func(r *kmsg.JoinGroupResponse) {
 		answered()
 		if c.epoch != epoch {
 			return
@@ -212,7 +212,7 @@ func (m *model) sync(rt *rapid.T, c *modelConsumer) {
 	if c.instance != "" {
 		owner = c.instance
 	}
-	m.w.svc.Sync(req, func(r *kmsg.SyncGroupResponse) {
+	m.w.svc.Sync(nil, req, func(r *kmsg.SyncGroupResponse) {
 		answered()
 		if r.ErrorCode == 0 && life == m.life {
 			m.own(owner, gen, string(r.MemberAssignment))
@@ -290,7 +290,7 @@ func (m *model) commit(rt *rapid.T) {
 	t.Partitions = append(t.Partitions, rp)
 	req.Topics = append(req.Topics, t)
 	reset, answered := m.reset[p], m.asked()
-	m.w.svc.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) {
+	m.w.svc.OffsetCommit(nil, req, func(r *kmsg.OffsetCommitResponse) {
 		answered()
 		if r.Topics[0].Partitions[0].ErrorCode == 0 && m.reset[p] == reset {
 			m.floor[p] = max(m.floor[p], rp.Offset)

@@ -19,7 +19,7 @@ func TestOfflineOffsets(t *testing.T) {
 	n.start()
 	for _, group := range []string{"lost", "kept"} {
 		settle(func() (*kmsg.OffsetCommitResponse, int16) {
-			r := wait(n.svc.OffsetCommit, commitOf(group, 7))
+			r := waitUnlimited(n.svc.OffsetCommit, commitOf(group, 7))
 			return r, r.Topics[0].Partitions[0].ErrorCode
 		})
 	}
@@ -43,7 +43,7 @@ func TestOfflineOffsets(t *testing.T) {
 		if r := wait(n.svc.OffsetFetch, req); code(r.ErrorCode) != "NOT_COORDINATOR" {
 			t.Errorf("fetch: %s, topics %v", code(r.ErrorCode), r.Topics)
 		}
-		r := wait(n.svc.OffsetCommit, commitOf("lost", 8))
+		r := waitUnlimited(n.svc.OffsetCommit, commitOf("lost", 8))
 		if c := code(r.Topics[0].Partitions[0].ErrorCode); c != "NOT_COORDINATOR" {
 			t.Errorf("commit: %s", c)
 		}

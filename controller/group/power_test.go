@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
@@ -82,6 +83,11 @@ func wait[Req, Resp any](call func(Req, func(Resp)), req Req) Resp {
 	return <-got
 }
 
+// waitUnlimited is wait for a method that takes a user's limits.
+func waitUnlimited[Req, Resp any](call func(*usage.User, Req, func(Resp)), req Req) Resp {
+	return wait(func(req Req, reply func(Resp)) { call(nil, req, reply) }, req)
+}
+
 // settle repeats a call until the shard is loaded.
 func settle[Resp any](call func() (Resp, int16)) Resp {
 	for {
@@ -113,7 +119,7 @@ func (n *node) member(group string) (string, int32) {
 		req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 60_000, 60_000
 		req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscribe("t")}}
 		got := make(chan *kmsg.JoinGroupResponse, 1)
-		n.svc.Join(Client{ID: "c"}, req, func(r *kmsg.JoinGroupResponse) { got <- r })
+		n.svc.Join(Client{ID: "c"}, req, func() {}, func(r *kmsg.JoinGroupResponse) { got <- r })
 		r := <-got
 		return r, r.ErrorCode
 	})
@@ -122,7 +128,7 @@ func (n *node) member(group string) (string, int32) {
 	req.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{
 		MemberID: joined.MemberID, MemberAssignment: []byte("all"),
 	}}
-	synced := wait(n.svc.Sync, req)
+	synced := waitUnlimited(n.svc.Sync, req)
 	if synced.ErrorCode != 0 {
 		n.t.Fatalf("sync: %s", code(synced.ErrorCode))
 	}
@@ -148,7 +154,7 @@ type committer struct {
 func (c *committer) run(n *node, enough *countdown) {
 	for !enough.over.Load() {
 		c.tried++
-		r := wait(n.svc.OffsetCommit, commitOf(c.group, c.tried))
+		r := waitUnlimited(n.svc.OffsetCommit, commitOf(c.group, c.tried))
 		if r.Topics[0].Partitions[0].ErrorCode == 0 {
 			c.acked = c.tried
 			enough.one()

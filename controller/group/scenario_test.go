@@ -307,7 +307,7 @@ func (s *scenario) join([]string) {
 		req.Protocols = append(req.Protocols, rp)
 	}
 	name, client, before := s.name("join"), s.str("client", "c"), s.w.random.n
-	s.w.svc.Join(Client{ID: client, Host: "/127.0.0.1"}, req, func(r *kmsg.JoinGroupResponse) {
+	s.w.svc.Join(Client{ID: client, Host: "/127.0.0.1"}, req, func() {}, func(r *kmsg.JoinGroupResponse) {
 		s.r.add("%s: %s", name, showJoin(r))
 	})
 	if s.w.random.n > before {
@@ -335,7 +335,7 @@ func (s *scenario) sync([]string) {
 		req.GroupAssignment = append(req.GroupAssignment, a)
 	}
 	name := s.name("sync")
-	s.w.svc.Sync(req, func(r *kmsg.SyncGroupResponse) { s.r.add("%s: %s", name, showSync(r)) })
+	s.w.svc.Sync(nil, req, func(r *kmsg.SyncGroupResponse) { s.r.add("%s: %s", name, showSync(r)) })
 }
 
 func (s *scenario) heartbeat([]string) {
@@ -418,7 +418,7 @@ func (s *scenario) commit([]string) {
 		req.Topics = append(req.Topics, t)
 	}
 	name := s.name("commit")
-	s.w.svc.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) {
+	s.w.svc.OffsetCommit(nil, req, func(r *kmsg.OffsetCommitResponse) {
 		line := ""
 		for _, t := range r.Topics {
 			topic := t.Topic

@@ -38,14 +38,9 @@ func (s *Service) newMemberID(prefix string) (string, error) {
 	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", prefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
 }
 
-// Join answers JoinGroup.
-func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) {
-	s.JoinAndRelease(c, req, func() {}, reply)
-}
-
-// JoinAndRelease is Join for a caller that accounts for the request's memory. It calls release once the member is charged
-// to its user, and does not use req.Protocols after that. An early error skips the call. release must not block.
-func (s *Service) JoinAndRelease(c Client, req *kmsg.JoinGroupRequest, release func(), reply func(*kmsg.JoinGroupResponse)) {
+// Join handles a JoinGroup request. It calls release once the member is charged to its user, and does not use req.Protocols
+// after that. An early error skips the call. release must not block.
+func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, release func(), reply func(*kmsg.JoinGroupResponse)) {
 	fail := func(code int16, member string) {
 		resp := kmsg.NewPtrJoinGroupResponse()
 		resp.ErrorCode, resp.MemberID = code, member
@@ -131,13 +126,8 @@ const offersPerRecord = 8
 // syncNamesProtocol is the version of SyncGroup from which on it must name the protocol (KIP-559).
 const syncNamesProtocol = 5
 
-// Sync answers SyncGroup.
-func (s *Service) Sync(req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
-	s.SyncBy(nil, req, reply)
-}
-
-// SyncBy is Sync within the limits of a user.
-func (s *Service) SyncBy(u *usage.User, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
+// Sync handles a SyncGroup request within the limits of a user.
+func (s *Service) Sync(u *usage.User, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
 	fail := func(code int16) {
 		resp := kmsg.NewPtrSyncGroupResponse()
 		resp.ErrorCode = code

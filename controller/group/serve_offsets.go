@@ -21,14 +21,9 @@ const (
 	fetchGroupError = 2
 )
 
-// OffsetCommit answers OffsetCommit. Partitions that do not exist fail alone; the others succeed or
-// fail together with the group's checks.
-func (s *Service) OffsetCommit(req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	s.OffsetCommitBy(nil, req, reply)
-}
-
-// OffsetCommitBy is OffsetCommit within the limits of a user.
-func (s *Service) OffsetCommitBy(u *usage.User, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
+// OffsetCommit handles an OffsetCommit request within the limits of a user. Partitions that do not exist fail alone; the
+// others succeed or fail together with the group's checks.
+func (s *Service) OffsetCommit(u *usage.User, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
 	in := &commitInput{
 		user: u, version: req.Version, group: req.Group, member: req.MemberID,
 		instance: wire.Deref(req.InstanceID), generation: req.Generation, retention: -1, seek: hasProofTag(&req.UnknownTags),

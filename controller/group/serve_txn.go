@@ -16,15 +16,10 @@ const txnOffsetsByID = 6
 // Moment is a place in the order in which transactions end here.
 func (s *Service) Moment() uint64 { return s.moments.Add(1) }
 
-// TxnOffsetCommit answers TxnOffsetCommit: offsets that count when their transaction commits. That the
-// partition of OffsetsTopic is part of the transaction was seen to before; asked is the Moment at which the
-// coordinator was asked. What has ended since is no longer open, and the client has to ask again.
-func (s *Service) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, asked uint64, reply func(*kmsg.TxnOffsetCommitResponse)) {
-	s.TxnOffsetCommitBy(nil, req, asked, reply)
-}
-
-// TxnOffsetCommitBy is TxnOffsetCommit within the limits of a user.
-func (s *Service) TxnOffsetCommitBy(u *usage.User, req *kmsg.TxnOffsetCommitRequest, asked uint64, reply func(*kmsg.TxnOffsetCommitResponse)) {
+// TxnOffsetCommit stores offsets that count when their transaction commits, within the limits of a user. The caller has
+// verified that the partition of OffsetsTopic is part of the transaction; asked is the Moment at which it asked the
+// coordinator. A transaction that has ended since is no longer open, and the client has to retry.
+func (s *Service) TxnOffsetCommit(u *usage.User, req *kmsg.TxnOffsetCommitRequest, asked uint64, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	// The two requests differ in what names the transaction.
 	plain := kmsg.NewPtrOffsetCommitRequest()
 	plain.Topics = make([]kmsg.OffsetCommitRequestTopic, len(req.Topics))

@@ -81,7 +81,7 @@ func TestCloseAnswersWhoWaitsForTheTopic(t *testing.T) {
 		},
 	})
 	got := make(chan int16, 2)
-	s.Join(Client{ID: "c"}, validJoin("g"), func(r *kmsg.JoinGroupResponse) { got <- r.ErrorCode })
+	s.Join(Client{ID: "c"}, validJoin("g"), func() {}, func(r *kmsg.JoinGroupResponse) { got <- r.ErrorCode })
 	<-began
 	closed := make(chan struct{})
 	go func() { s.Close(); close(closed) }()
@@ -117,7 +117,7 @@ func TestTopicDeletedWhileItsShardIsAway(t *testing.T) {
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{
 			Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}},
 		}}
-		w.svc.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) {
+		w.svc.OffsetCommit(nil, req, func(r *kmsg.OffsetCommitResponse) {
 			if got := code(r.Topics[0].Partitions[0].ErrorCode); got != want {
 				t.Errorf("commit: %s, want %s", got, want)
 			}
@@ -140,7 +140,7 @@ func TestInternalTopicDeleted(t *testing.T) {
 	w := newWorld()
 	defer func() { w.svc.Close() }()
 	var got []string
-	w.svc.Join(Client{ID: "c"}, validJoin("g"), func(r *kmsg.JoinGroupResponse) {
+	w.svc.Join(Client{ID: "c"}, validJoin("g"), func() {}, func(r *kmsg.JoinGroupResponse) {
 		got = append(got, code(r.ErrorCode))
 	})
 	id := w.dropTopic(OffsetsTopic)
@@ -151,7 +151,7 @@ func TestInternalTopicDeleted(t *testing.T) {
 			t.Errorf("groups %+v", r.Groups)
 		}
 	})
-	w.svc.Join(Client{ID: "c"}, validJoin("g"), func(r *kmsg.JoinGroupResponse) {
+	w.svc.Join(Client{ID: "c"}, validJoin("g"), func() {}, func(r *kmsg.JoinGroupResponse) {
 		got = append(got, code(r.ErrorCode))
 	})
 	w.clock.Advance(3 * time.Second)
@@ -170,7 +170,7 @@ func TestWhatNoRecordCanHold(t *testing.T) {
 		req := validJoin("g")
 		mod(req)
 		got := "waiting"
-		w.svc.Join(Client{ID: client}, req, func(r *kmsg.JoinGroupResponse) { got = code(r.ErrorCode) })
+		w.svc.Join(Client{ID: client}, req, func() {}, func(r *kmsg.JoinGroupResponse) { got = code(r.ErrorCode) })
 		return got
 	}
 	for name, c := range map[string]struct{ got, want string }{
@@ -199,7 +199,7 @@ func TestWhatNoRecordCanHold(t *testing.T) {
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{
 		Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}},
 	}}
-	w.svc.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) {
+	w.svc.OffsetCommit(nil, req, func(r *kmsg.OffsetCommitResponse) {
 		if got := r.Topics[0].Partitions[0].ErrorCode; got != kerr.InvalidGroupID.Code {
 			t.Errorf("commit: %s", code(got))
 		}
@@ -219,7 +219,7 @@ func TestWhatNoRecordCanHold(t *testing.T) {
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{
 			Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Metadata: m}},
 		}}
-		w.svc.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) {
+		w.svc.OffsetCommit(nil, req, func(r *kmsg.OffsetCommitResponse) {
 			if got := r.Topics[0].Partitions[0].ErrorCode; got != 0 {
 				t.Errorf("metadata of 4096 units: %s", code(got))
 			}
@@ -238,7 +238,7 @@ func BenchmarkCommit(b *testing.B) {
 	}}
 	b.ReportAllocs()
 	for b.Loop() {
-		w.svc.OffsetCommit(req, func(*kmsg.OffsetCommitResponse) {})
+		w.svc.OffsetCommit(nil, req, func(*kmsg.OffsetCommitResponse) {})
 	}
 }
 
@@ -253,7 +253,7 @@ func TestSweepWaitsForTheLead(t *testing.T) {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Version, req.Group, req.Generation = 8, "g", -1
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}}}
-		w.svc.OffsetCommit(req, func(resp *kmsg.OffsetCommitResponse) {
+		w.svc.OffsetCommit(nil, req, func(resp *kmsg.OffsetCommitResponse) {
 			if c := resp.Topics[0].Partitions[0].ErrorCode; c != 0 {
 				t.Fatal(code(c))
 			}
@@ -295,7 +295,7 @@ func TestTxnOffsetsBehindAnotherBrokersMarker(t *testing.T) {
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 5}}}}
 	commit := func(s *Service, asked uint64, want int16) {
 		t.Helper()
-		s.TxnOffsetCommit(req, asked, func(resp *kmsg.TxnOffsetCommitResponse) {
+		s.TxnOffsetCommit(nil, req, asked, func(resp *kmsg.TxnOffsetCommitResponse) {
 			if c := resp.Topics[0].Partitions[0].ErrorCode; c != want {
 				t.Errorf("%s, want %s", code(c), code(want))
 			}

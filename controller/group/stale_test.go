@@ -180,7 +180,7 @@ func TestRemovedMembersAreNotCharged(t *testing.T) {
 				req.MemberID = member
 			}
 			req.Version = classic.JoinKnownID
-			s.Join(c, req, func(resp *kmsg.JoinGroupResponse) { code = resp.ErrorCode })
+			s.Join(c, req, func() {}, func(resp *kmsg.JoinGroupResponse) { code = resp.ErrorCode })
 			return code
 		},
 		"consumer": func(s *Service, c Client, member string, epoch int32) (code int16) {

@@ -21,7 +21,7 @@ func resignedWorld(t *testing.T) *world {
 	req.Version = 8
 	req.Group = "g"
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}}}
-	w.svc.OffsetCommit(req, func(*kmsg.OffsetCommitResponse) {})
+	w.svc.OffsetCommit(nil, req, func(*kmsg.OffsetCommitResponse) {})
 	wantStoredOffsets(t, w, 1)
 
 	w.svc.Resign(0)

@@ -26,14 +26,10 @@ const (
 	recordLimit    = 1
 )
 
-// Fetch handles a ShareFetch request that arrived on a connection. If deny is not nil, it is asked before every
-// acknowledgement and acquisition, and its error becomes that of the partition.
-func (s *Service) Fetch(conn uint64, req *kmsg.ShareFetchRequest, deny func(kafkaproto.TopicID) error, done func(*FetchResult)) {
-	s.FetchFor(context.Background(), nil, conn, req, deny, done)
-}
-
-// FetchFor is Fetch for a context, which owns the memory for reading and ends the waits for it, and within a user's limits.
-func (s *Service) FetchFor(
+// Fetch handles a ShareFetch request that arrived on a connection, within a user's limits. ctx owns the memory for reading
+// and ends the waits for it. If deny is not nil, it is asked before every acknowledgement and acquisition, and its error
+// becomes that of the partition.
+func (s *Service) Fetch(
 	ctx context.Context, u *usage.User, conn uint64, req *kmsg.ShareFetchRequest, deny func(kafkaproto.TopicID) error, done func(*FetchResult),
 ) {
 	resp := kmsg.NewPtrShareFetchResponse()

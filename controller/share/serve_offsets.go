@@ -123,14 +123,9 @@ func (s *Service) describePartition(entries []state.Entry, id kafkaproto.Partiti
 	})
 }
 
-// AlterOffsets handles an AlterShareGroupOffsets request.
-func (s *Service) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, done func(*kmsg.AlterShareGroupOffsetsResponse)) {
-	s.AlterOffsetsChecked(req, nil, done)
-}
-
-// AlterOffsetsChecked is like AlterOffsets. If denySkip is not nil, it is asked before a partition of a topic with
-// acked retention moves past unfinished records, and its error becomes that of the partition.
-func (s *Service) AlterOffsetsChecked(
+// AlterOffsets handles an AlterShareGroupOffsets request. If denySkip is not nil, it is asked before a partition of a topic
+// with acked retention moves past unfinished records, and its error becomes that of the partition.
+func (s *Service) AlterOffsets(
 	req *kmsg.AlterShareGroupOffsetsRequest, denySkip func(topic string) error, done func(*kmsg.AlterShareGroupOffsetsResponse),
 ) {
 	s.alterOffsets(req, state.Sought, denySkip, done)

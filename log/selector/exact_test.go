@@ -60,7 +60,7 @@ func TestKeepFormerMatches(t *testing.T) {
 		{false, false}: {"field('$.id') = 12345678901234000000", "field('$.at') > '2026-02-01'", "field('$.twice') = 'x'"},
 	} {
 		for _, text := range filters {
-			m, r := compile(t, text).SchemaMatcher(0, typedFields()), &batch.Record{Value: []byte("12345678901234567891")}
+			m, r := compile(t, text).Matcher(0, typedFields()), &batch.Record{Value: []byte("12345678901234567891")}
 			exact := m.Match(r)
 			if m.KeepFormerMatches(); [2]bool{exact, m.Match(r)} != want {
 				t.Errorf("%s is %v, and %v with the former matches", text, exact, m.Match(r))
@@ -92,7 +92,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestExactComparisonsAllocateNothing(t *testing.T) {
-	m := compile(t, `field('$.id') > 12345678901234567890 AND field('$.n') IN ('1e2') AND field('$.opens') = '00:00:01.5'`).SchemaMatcher(0, typedFields())
+	m := compile(t, `field('$.id') > 12345678901234567890 AND field('$.n') IN ('1e2') AND field('$.opens') = '00:00:01.5'`).Matcher(0, typedFields())
 	typed := typedFields()
 	for i, f := range m.filter.schemaFields {
 		v := typed[f.path.String()]

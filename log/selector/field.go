@@ -180,8 +180,8 @@ func (f *Filter) SchemaFields() (inKey, inValue bool) {
 	return inKey, inValue
 }
 
-// SchemaMatcher is like Matcher, and reads field() and key_field() with the given schemas.
-func (f *Filter) SchemaMatcher(partition int32, schemas Schemas) *Matcher {
+// Matcher returns a matcher for a partition. It reads field() and key_field() with schemas, which may be nil.
+func (f *Filter) Matcher(partition int32, schemas Schemas) *Matcher {
 	fields := extracted{headers: make([][]byte, len(f.headers)), paths: make([]pathValue, len(f.paths))}
 	m := &Matcher{filter: f, fields: fields, partition: partition}
 	if len(f.schemaFields) > 0 {

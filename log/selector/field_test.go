@@ -51,7 +51,7 @@ func TestSchemaFields(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := "miss"
-		switch matches, err := f.SchemaMatcher(0, fields).Decide(&batch.Record{Timestamp: 1 << 50}); {
+		switch matches, err := f.Matcher(0, fields).Decide(&batch.Record{Timestamp: 1 << 50}); {
 		case errors.Is(err, ErrUnknownSchema):
 			got = "undecided"
 		case matches:
@@ -60,7 +60,7 @@ func TestSchemaFields(t *testing.T) {
 		if got != want || f.FeatureLevel() != feature.Level6 {
 			t.Errorf("%s: %s at level %d, want %s", text, got, f.FeatureLevel(), want)
 		}
-		if _, err := f.Matcher(0).Decide(&batch.Record{}); !errors.Is(err, ErrUnknownSchema) {
+		if _, err := f.Matcher(0, nil).Decide(&batch.Record{}); !errors.Is(err, ErrUnknownSchema) {
 			t.Errorf("%s without schemas: %v", text, err)
 		}
 	}

@@ -26,7 +26,7 @@ func TestSchemaJSON(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := f.Matcher(0).Match(&batch.Record{Value: []byte(c.value)}); got != c.match || f.FeatureLevel() != c.level {
+		if got := f.Matcher(0, nil).Match(&batch.Record{Value: []byte(c.value)}); got != c.match || f.FeatureLevel() != c.level {
 			t.Errorf("%s on %q: match %v at level %d, want %v at %d", c.filter, c.value, got, f.FeatureLevel(), c.match, c.level)
 		}
 	}

@@ -76,9 +76,6 @@ type Matcher struct {
 	unresolved error         // of the current record
 }
 
-// Matcher makes one for a partition.
-func (f *Filter) Matcher(partition int32) *Matcher { return f.SchemaMatcher(partition, nil) }
-
 // KeepFormerMatches also accepts the records that match by the former rules, those of release 0.3. It is for a stored
 // filter whose misses are deleted. Those rules round numbers to a float64 and times to a millisecond, and ignore
 // FieldValue.Type.

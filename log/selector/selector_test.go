@@ -43,7 +43,7 @@ func compile(t tester, text string) *Filter {
 // judge gives what a filter is for a record: true, false or unknown.
 func judge(t tester, text string, r *batch.Record) string {
 	t.Helper()
-	switch is, not := compile(t, text).Matcher(3).Match(r), compile(t, "NOT ("+text+")").Matcher(3).Match(r); {
+	switch is, not := compile(t, text).Matcher(3, nil).Match(r), compile(t, "NOT ("+text+")").Matcher(3, nil).Match(r); {
 	case is && not:
 		t.Fatalf("%s and its negation are true", text)
 		return ""
@@ -98,13 +98,13 @@ func TestNoJSON(t *testing.T) {
 	for _, value := range []string{"plain", `{"a"`, `{"a":1,}`, `{a:1}`, `{"b":nul,"a":1}`, "", `{"b":"x`} {
 		r := batch.Record{Value: []byte(value)}
 		for _, f := range []string{`json('$.c') = 1`, `json('$.c') IS NULL`, `json('$.c') IS NOT NULL`} {
-			m := compile(t, f).Matcher(0)
+			m := compile(t, f).Matcher(0, nil)
 			if m.Match(&r) || m.Errors != 1 {
 				t.Errorf("%s of %q matches, or is not counted: %d", f, value, m.Errors)
 			}
 		}
 	}
-	m := compile(t, `json('$.a') IS NULL`).Matcher(0)
+	m := compile(t, `json('$.a') IS NULL`).Matcher(0, nil)
 	if !m.Match(&batch.Record{}) || m.Errors != 0 {
 		t.Error("a tombstone has no member, and is no error")
 	}
@@ -252,7 +252,7 @@ func TestLike(t *testing.T) {
 }
 
 func TestMatchAllocatesNothing(t *testing.T) {
-	m := compile(t, `header('region') = 'eu' AND json('$.total') > 9.25 AND key LIKE 'order-%' AND json('$.to.city') IN ('Köln')`).Matcher(0)
+	m := compile(t, `header('region') = 'eu' AND json('$.total') > 9.25 AND key LIKE 'order-%' AND json('$.to.city') IN ('Köln')`).Matcher(0, nil)
 	if n := testing.AllocsPerRun(100, func() {
 		if !m.Match(&order42) {
 			t.Fatal("no match")
@@ -272,7 +272,7 @@ func FuzzFilter(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string, value []byte) {
 		if filter, err := Compile(text); err == nil {
 			r := batch.Record{Key: value, Value: value, Headers: []batch.RecordHeader{{Key: "x", Value: value}}}
-			filter.Matcher(0).Match(&r)
+			filter.Matcher(0, nil).Match(&r)
 			if _, err := Compile(filter.tree.String()); err != nil && len(text) < MaxText/2 && !strings.Contains(err.Error(), "levels") {
 				t.Fatalf("%q is spelled %q: %v", text, filter.tree.String(), err)
 			}
@@ -308,7 +308,7 @@ func BenchmarkMatch(b *testing.B) {
 		"number":         `header('attempt') > 5`,
 	} {
 		b.Run(name, func(b *testing.B) {
-			m := compile(b, text).Matcher(0)
+			m := compile(b, text).Matcher(0, nil)
 			b.ReportAllocs()
 			for b.Loop() {
 				m.Match(&r)

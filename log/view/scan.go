@@ -54,7 +54,7 @@ type scan struct {
 
 func (p *Partition) scan(readCommitted bool, src Source, b *Budget, to taker) *scan {
 	return &scan{
-		p: p, committed: readCommitted, budget: b, matcher: p.filter.SchemaMatcher(p.id.Partition, p.log.Schemas()), to: to,
+		p: p, committed: readCommitted, budget: b, matcher: p.filter.Matcher(p.id.Partition, p.log.Schemas()), to: to,
 		retained: p.log.TrackRemovals(), floor: p.log.StartOffset(), limit: src.limit(readCommitted), stable: src.LastStable,
 	}
 }

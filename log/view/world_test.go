@@ -226,7 +226,7 @@ func (w *world) parse(buf []byte, from kafkaproto.Offset, each func(b batch.Batc
 func (w *world) want(from kafkaproto.Offset, readCommitted bool) []rec {
 	w.t.Helper()
 	limit := w.source().limit(readCommitted)
-	m := w.filter.Matcher(0)
+	m := w.filter.Matcher(0, nil)
 	var all []rec
 	for off := max(from, w.log.StartOffset()); off < limit; {
 		r, err := w.log.Read(off, 1<<20, limit, true)

@@ -167,7 +167,7 @@ func TestPreferredLeaderWaits(t *testing.T) {
 		f.open(Spec{Replicas: on(1, 2, 3)})
 		mustCommit(t, f.leader(), "one")
 		f.same(1, 2, 3)
-		f.brokers[0].engine.HandOver()
+		f.brokers[0].engine.HandOver(func(*Partition) bool { return false })
 		q := f.leader(1)
 		time.Sleep(time.Minute)
 		if !q.Leadership().Leading {

@@ -25,10 +25,8 @@ type departure struct {
 // In controlled shutdown the count includes two-replica partitions that still need this broker's vote.
 // After PrepareStop, a partition accepts no writes from the first attempt on. It also counts during the election that
 // follows, because this broker may win that.
-func (e *Engine) HandOver() int { return e.HandOverExcept(func(*Partition) bool { return false }) }
-
-// HandOverExcept is HandOver without some partitions, which it does not count either.
-func (e *Engine) HandOverExcept(keep func(*Partition) bool) int {
+// It neither transfers nor counts the partitions for which keep returns true.
+func (e *Engine) HandOver(keep func(*Partition) bool) int {
 	n := 0
 	other := func(n kafkaproto.NodeID) bool { return n != e.self && e.lives(n) && !e.isStopping(n) }
 	for _, p := range e.All() {

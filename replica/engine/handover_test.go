@@ -29,7 +29,7 @@ func stopIntoElection(t *testing.T, f *fabric) *Engine {
 
 	e := f.brokers[0].engine
 	e.PrepareStop()
-	e.HandOver()
+	e.HandOver(func(*Partition) bool { return false })
 	wantDeparture(t, e, departureCounts{left: 1, closed: 1})
 
 	// The leader would send this only after the successor's acknowledgement.
@@ -53,7 +53,7 @@ func wantDeparture(t *testing.T, e *Engine, want departureCounts) {
 
 	var got departureCounts
 	got.closed, got.open, got.leaderless = e.Unreplicated()
-	got.left = e.HandOver()
+	got.left = e.HandOver(func(*Partition) bool { return false })
 	if got != want {
 		t.Fatalf("got %+v, want %+v", got, want)
 	}

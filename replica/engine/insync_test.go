@@ -102,7 +102,7 @@ func TestMinInSyncLeadLost(t *testing.T) {
 			}
 			synctest.Wait()
 			f.brokers[0].engine.BrokerUp(2)
-			f.brokers[0].engine.HandOver()
+			f.brokers[0].engine.HandOver(func(*Partition) bool { return false })
 			if q := f.leader(1, 3); q != f.at(2) {
 				t.Fatal("not handed over")
 			}

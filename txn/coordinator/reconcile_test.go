@@ -75,7 +75,7 @@ func TestPowerCut(t *testing.T) {
 			for _, n := range c.partitions {
 				tps = append(tps, kafkaproto.TopicPartition{Topic: "t", Partition: n})
 			}
-			o.s.Add("a", p, tps, c.version, func(err error) {
+			o.s.Add(0, "a", p, tps, c.version, func(err error) {
 				if err != nil {
 					t.Fatal(err)
 				}

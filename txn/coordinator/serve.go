@@ -98,15 +98,10 @@ func (s *Service) draw(then func(kafkaproto.ProducerID), failed func(error)) {
 	})
 }
 
-// Add adds partitions to a producer's transaction; the answer comes when that is durable (T4). version is
-// the transaction.version of the client.
-func (s *Service) Add(id string, p coord.Producer, partitions []kafkaproto.TopicPartition, version int16, reply func(error)) {
-	s.AddWithin(0, id, p, partitions, version, reply)
-}
-
-// AddWithin is Add for who would rather wait than be told CONCURRENT_TRANSACTIONS, up to patience: markers of the
-// transaction before may be on their way.
-func (s *Service) AddWithin(
+// Add adds partitions to a producer's transaction, and replies when that is durable (T4). version is the client's
+// transaction.version. It waits up to patience for the markers of the previous transaction before it returns
+// CONCURRENT_TRANSACTIONS.
+func (s *Service) Add(
 	patience time.Duration, id string, p coord.Producer, partitions []kafkaproto.TopicPartition, version int16, reply func(error),
 ) {
 	s.ask(id, &addInput{id, p, partitions, version, patience.Milliseconds()}, func(out any, err error) {

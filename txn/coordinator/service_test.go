@@ -83,7 +83,7 @@ func (o *office) add(id string, p coord.Producer, partitions ...int32) (err erro
 	for _, n := range partitions {
 		tps = append(tps, kafkaproto.TopicPartition{Topic: "t", Partition: n})
 	}
-	o.s.Add(id, p, tps, 2, func(e error) { err = e })
+	o.s.Add(0, id, p, tps, 2, func(e error) { err = e })
 	return err
 }
 
@@ -197,7 +197,7 @@ func TestMarkerOfAnEarlierTransaction(t *testing.T) {
 	p, _ := o.init("a")
 	begin := func() {
 		t.Helper()
-		o.s.Add("a", p, []kafkaproto.TopicPartition{{Topic: "t", Partition: 1}}, 0, func(err error) {
+		o.s.Add(0, "a", p, []kafkaproto.TopicPartition{{Topic: "t", Partition: 1}}, 0, func(err error) {
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -132,7 +132,7 @@ func (e *Enlister) endCall(to kafkaproto.NodeID, slow bool) {
 // local asks this broker's own coordinator.
 func (e *Enlister) local(r Request, done func(error)) {
 	if r.Version >= 2 {
-		e.o.Coordinator.AddWithin(holdFor, r.ID, r.Producer, r.Partitions, r.Version, done)
+		e.o.Coordinator.Add(holdFor, r.ID, r.Producer, r.Partitions, r.Version, done)
 		return
 	}
 	e.o.Coordinator.Verify(r.ID, r.Producer, r.Partitions, func(in []bool, err error) {

@@ -9,7 +9,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // of its own for an unknown group (KIP-848), v10 topic ids. The answer waits until the offsets are
 // committed to __consumer_offsets, which is made when it is not there. ACL: Read Group, Read Topic.
 func (b *Broker) offsetCommit(r *Request) {
-	b.Groups.OffsetCommitBy(r.limitedUser(), r.Body.(*kmsg.OffsetCommitRequest), func(resp *kmsg.OffsetCommitResponse) {
+	b.Groups.OffsetCommit(r.limitedUser(), r.Body.(*kmsg.OffsetCommitRequest), func(resp *kmsg.OffsetCommitResponse) {
 		r.Respond(resp)
 	})
 }

@@ -27,7 +27,7 @@ func (b *Broker) joinGroup(r *Request) {
 		req.UnknownTags = kmsg.Tags{}
 		r.Recycle()
 	}
-	b.Groups.JoinAndRelease(r.groupClient(), req, release, func(resp *kmsg.JoinGroupResponse) { r.Respond(resp) })
+	b.Groups.Join(r.groupClient(), req, release, func(resp *kmsg.JoinGroupResponse) { r.Respond(resp) })
 }
 
 // groupClient is who joins, as DescribeGroups will show it.

@@ -6,7 +6,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // gets its own once that is committed. v3 brings the instance id, v5 demands the protocol's type
 // and name (KIP-559). ACL: Read Group.
 func (b *Broker) syncGroup(r *Request) {
-	b.Groups.SyncBy(r.limitedUser(), r.Body.(*kmsg.SyncGroupRequest), func(resp *kmsg.SyncGroupResponse) {
+	b.Groups.Sync(r.limitedUser(), r.Body.(*kmsg.SyncGroupRequest), func(resp *kmsg.SyncGroupResponse) {
 		r.Respond(resp)
 	})
 }

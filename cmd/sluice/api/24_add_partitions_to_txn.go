@@ -119,7 +119,7 @@ func (b *Broker) addToTxn(
 			})
 		})
 	default:
-		b.Txns.AddWithin(coordinator.Patience, t.TransactionalID, pair, tps, version, func(err error) {
+		b.Txns.Add(coordinator.Patience, t.TransactionalID, pair, tps, version, func(err error) {
 			answer(func(_ int, tp kafkaproto.TopicPartition) int16 { return code(tp, err) })
 		})
 	}

@@ -29,7 +29,7 @@ func (b *Broker) addOffsetsToTxn(r *Request) {
 			answer(err)
 			return
 		}
-		b.Txns.AddWithin(coordinator.Patience, req.TransactionalID, pairOf(req.ProducerID, req.ProducerEpoch),
+		b.Txns.Add(coordinator.Patience, req.TransactionalID, pairOf(req.ProducerID, req.ProducerEpoch),
 			[]kafkaproto.TopicPartition{b.offsetsPartition(req.Group)}, txnOld, answer)
 	})
 }

@@ -80,7 +80,7 @@ func (b *Broker) commitTxnOffsets(r *Request, req *kmsg.TxnOffsetCommitRequest, 
 			return
 		}
 
-		b.Groups.TxnOffsetCommitBy(r.limitedUser(), req, asked, func(resp *kmsg.TxnOffsetCommitResponse) {
+		b.Groups.TxnOffsetCommit(r.limitedUser(), req, asked, func(resp *kmsg.TxnOffsetCommitResponse) {
 			if !bumps || !hasLoadInProgress(resp) || !retries.schedule(r, again) {
 				r.Respond(resp)
 			}

@@ -66,7 +66,7 @@ func TestTxnOffsetsBehindTheMarker(t *testing.T) {
 		for ask[*kmsg.OffsetFetchResponse](w.c, fetch, 7).Topics[0].Partitions[0].ErrorCode != 0 {
 		}
 		late := make(chan int16, 1)
-		r.broker.Groups.TxnOffsetCommit(req, asked, func(resp *kmsg.TxnOffsetCommitResponse) { late <- resp.Topics[0].Partitions[0].ErrorCode })
+		r.broker.Groups.TxnOffsetCommit(nil, req, asked, func(resp *kmsg.TxnOffsetCommitResponse) { late <- resp.Topics[0].Partitions[0].ErrorCode })
 		wantCode(t, "late", <-late, kerr.CoordinatorLoadInProgress)
 		wantCode(t, "fetch", ask[*kmsg.OffsetFetchResponse](w.c, fetch, 7).Topics[0].Partitions[0].ErrorCode, nil)
 		if n := r.broker.Groups.Counters().Drops.Load(); n > 0 {

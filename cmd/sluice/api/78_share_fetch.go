@@ -15,7 +15,7 @@ import (
 // share group (KIP-932). Version 2 adds acquire modes (KIP-1206) and lock renewal (KIP-1222).
 func (b *Broker) shareFetch(r *Request) {
 	req := r.Body.(*kmsg.ShareFetchRequest)
-	b.Shares.FetchFor(r.Conn.Context(), r.limitedUser(), r.Conn.ID(), req, r.shareCheck(req.GroupID), func(result *share.FetchResult) {
+	b.Shares.Fetch(r.Conn.Context(), r.limitedUser(), r.Conn.ID(), req, r.shareCheck(req.GroupID), func(result *share.FetchResult) {
 		r.respondInTurn(responseFunc(func() { b.respondToShareFetch(r, req, result) }))
 	})
 }

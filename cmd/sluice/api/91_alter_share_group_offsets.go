@@ -27,7 +27,7 @@ func (b *Broker) alterShareGroupOffsets(r *Request) {
 			r.Respond(r.rejection(err))
 			return
 		}
-		b.Shares.AlterOffsetsChecked(req, denySkip, func(resp *kmsg.AlterShareGroupOffsetsResponse) {
+		b.Shares.AlterOffsets(req, denySkip, func(resp *kmsg.AlterShareGroupOffsetsResponse) {
 			host.Find[*acked.Retention](b.Features).Rewound(req, resp, func() { r.Respond(resp) })
 		})
 	})

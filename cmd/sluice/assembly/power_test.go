@@ -146,7 +146,7 @@ func (w *writer) version() int16 {
 // write puts a record into a partition, as part of the transaction.
 func (w *writer) write(tp kafkaproto.TopicPartition, value string) error {
 	if err := ask(func(reply func(error)) {
-		w.s.txns.Add(w.id, w.pair, []kafkaproto.TopicPartition{tp}, w.version(), reply)
+		w.s.txns.Add(0, w.id, w.pair, []kafkaproto.TopicPartition{tp}, w.version(), reply)
 	}); err != nil {
 		return err
 	}

@@ -143,7 +143,7 @@ func (q *queue) seekAudit(offset int64) {
 
 func (q *queue) commitTagged(offset int64, epoch int32, tags kmsg.Tags) {
 	resp := resultOf(func(done func(*kmsg.OffsetCommitResponse)) {
-		q.API.Groups.OffsetCommit(&kmsg.OffsetCommitRequest{Version: 8, Group: "audit", Generation: -1, UnknownTags: tags, Topics: []kmsg.OffsetCommitRequestTopic{
+		q.API.Groups.OffsetCommit(nil, &kmsg.OffsetCommitRequest{Version: 8, Group: "audit", Generation: -1, UnknownTags: tags, Topics: []kmsg.OffsetCommitRequestTopic{
 			{Topic: "jobs", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: epoch}}},
 		}}, done)
 	})

@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -164,7 +165,7 @@ func (q *queue) fetch() delivery {
 	req := q.request
 	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: q.id(), Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}}
 	q.request.ShareSessionEpoch++
-	resp, err := resultOf(func(done func(*share.FetchResult)) { q.API.Shares.Fetch(1, &req, nil, done) }).Inline()
+	resp, err := resultOf(func(done func(*share.FetchResult)) { q.API.Shares.Fetch(context.Background(), nil, 1, &req, nil, done) }).Inline()
 	if q.must(err); len(resp.Topics) == 0 {
 		return delivery{err: kerr.ErrorForCode(resp.ErrorCode)}
 	}
@@ -257,6 +258,6 @@ func (q *queue) seek(offset int64) {
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
 		{Topic: q.topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}}},
 	}}
-	resp := resultOf(func(done func(*kmsg.AlterShareGroupOffsetsResponse)) { q.API.Shares.AlterOffsets(req, done) })
+	resp := resultOf(func(done func(*kmsg.AlterShareGroupOffsetsResponse)) { q.API.Shares.AlterOffsets(req, nil, done) })
 	q.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }

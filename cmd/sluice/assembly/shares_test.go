@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -46,7 +47,7 @@ func TestShareDisconnectSparesTheNextSession(t *testing.T) {
 
 		waiting := q.request
 		var next delivery
-		q.API.Shares.Fetch(1, &waiting, nil, func(*share.FetchResult) {
+		q.API.Shares.Fetch(context.Background(), nil, 1, &waiting, nil, func(*share.FetchResult) {
 			q.produce("b")
 			q.request.ShareSessionEpoch = 0
 			next = q.expect("a#2 b")

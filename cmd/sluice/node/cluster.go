@@ -308,10 +308,10 @@ func (n *Node) handOver(ctx context.Context, read <-chan struct{}) {
 
 // transferLeaders gives up after handOverWithin. That time does not run while a transfer waits for acknowledged records.
 func (n *Node) transferLeaders(ctx context.Context, keep func(*engine.Partition) bool) {
-	left := n.engine.HandOverExcept(keep)
+	left := n.engine.HandOver(keep)
 	within := handOverWithin + min(n.cluster.member.Load().TransferDelay(left), handOverDelay)
 
-	for since := clock.System.Now(); left > 0; left = n.engine.HandOverExcept(keep) {
+	for since := clock.System.Now(); left > 0; left = n.engine.HandOver(keep) {
 		now := clock.System.Now()
 		if closed, _, _ := n.engine.Unreplicated(); closed > 0 {
 			since = now

@@ -71,7 +71,7 @@ func NewReader(log *store.Log, rules Rules, cached *atomic.Int64) (*Reader, erro
 		if err != nil {
 			return nil, kafkaproto.Faultf(kerr.InvalidConfig, "invalid filter: %v", err)
 		}
-		m := f.SchemaMatcher(log.TP().Partition, log.Schemas())
+		m := f.Matcher(log.TP().Partition, log.Schemas())
 		if text == rules.GroupFilter {
 			r.FieldsInKey, r.FieldsInValue = f.SchemaFields()
 			if rules.KeepFormerMatches {

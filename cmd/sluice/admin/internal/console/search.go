@@ -78,7 +78,7 @@ func (s *recordSearch) matcher(partition int32) browse.Matcher {
 		return s.textMatcher()
 	}
 	stored := &storedFields{schemas: s.r.decoder.Fields(s.r.ctx)}
-	m := s.filter.SchemaMatcher(partition, stored)
+	m := s.filter.Matcher(partition, stored)
 	return func(rec *batch.Record) (bool, error) {
 		stored.record = rec
 		shown, keyAs, valueAs, undecodable := *rec, decode.Auto, decode.Auto, error(nil)

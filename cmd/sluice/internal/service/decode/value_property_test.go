@@ -92,7 +92,7 @@ func (t *topic) wantFilter(condition, shown string) {
 			hashes = append(hashes, keyindex.Field(need.IndexKey()).Hash(v))
 		}
 	}
-	t.want(text, shown, f.SchemaMatcher(0, t.source()).Decide, hashes)
+	t.want(text, shown, f.Matcher(0, t.source()).Decide, hashes)
 }
 
 func (t *topic) wantEachValueToSelectItsRecords() {

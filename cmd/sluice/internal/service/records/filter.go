@@ -62,7 +62,7 @@ func NewFilter(text string) (*Filter, error) {
 func (f *Filter) Match(r *kgo.Record) bool {
 	m := f.matchers[r.Partition]
 	if m == nil {
-		m = f.SchemaMatcher(r.Partition, f.Schemas)
+		m = f.Matcher(r.Partition, f.Schemas)
 		f.matchers[r.Partition] = m
 	}
 	rec := batch.Record{Offset: kafkaproto.Offset(r.Offset), Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}

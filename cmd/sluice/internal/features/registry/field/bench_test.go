@@ -33,7 +33,7 @@ func BenchmarkScan(b *testing.B) {
 			records, filter := must(builders[function].Build()), must(selector.Compile(fmt.Sprintf(c.filter, function)))
 			b.Run(c.name+"/"+function, func(b *testing.B) {
 				for b.Loop() {
-					matcher, matches := filter.SchemaMatcher(0, source), 0
+					matcher, matches := filter.Matcher(0, source), 0
 					_, err := records.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 						ok, err := matcher.Decide(r)
 						if ok {

@@ -150,7 +150,7 @@ func TestAmbiguousIndexKeepsItsFormerValue(t *testing.T) {
 		{"field('$.reason') IS NULL", 1, false, true},
 		{"field('$.reason') = 'x'", 2, true, true},
 	} {
-		m := must(selector.Compile(c.filter)).SchemaMatcher(0, source)
+		m := must(selector.Compile(c.filter)).Matcher(0, source)
 		r := framed(append(format.AppendIndexes(nil, []int{0, c.index}), "\x0a\x01x"...))
 		exact := m.Match(r)
 		if m.KeepFormerMatches(); exact != c.exact || m.Match(r) != c.former {
