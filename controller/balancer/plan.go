@@ -98,7 +98,7 @@ func (p *planner) plan(now time.Time, s sight, l *loads) []decision {
 	if !s.traffic {
 		limits.SmallRate = 0
 	}
-	out := grow(s, limits.Moves-growing)
+	out := grow(s, &c, limits.Moves-growing)
 	if len(out) == 0 {
 		plan := placement.Next(c, limits)
 		p.space.planned(plan.Moves, l)
@@ -149,16 +149,42 @@ func (p *planner) cluster(now time.Time, s sight, l *loads) placement.Cluster {
 	return c
 }
 
-// grow gives internal topics the replicas that their settings ask for, once there are enough brokers.
-func grow(s sight, atMost int) []decision {
+// grow gives internal and provisional topics the replicas that they lack, once there are enough brokers.
+func grow(s sight, c *placement.Cluster, atMost int) []decision {
 	if atMost <= 0 {
 		return nil
 	}
-	cmd := meta.GrowInternalTopics{Max: atMost}
+	cmd := meta.GrowInternalTopics{Max: atMost, Provisional: provisionalTopicsFit(s, c)}
 	if records, _, err := s.image.Execute(cmd, s.env); err != nil || len(records) == 0 {
 		return nil
 	}
-	return []decision{{cmd, []string{"raising the replication factor of internal topics: enough brokers are available"}}}
+	return []decision{{cmd, []string{"raising the replication factor of topics that were created on fewer brokers"}}}
+}
+
+// provisionalTopicsFit reports whether there are provisional topics, and every broker has space for a replica of all of them.
+func provisionalTopicsFit(s sight, c *placement.Cluster) bool {
+	found := false
+	needed := make([]int64, len(c.Brokers))
+	for i := range c.Partitions {
+		part := &c.Partitions[i]
+		if !s.image.TopicByID(part.ID.Topic).Provisional() {
+			continue
+		}
+
+		found = true
+		for n, b := range c.Brokers {
+			if !slices.Contains(part.Replicas, b.ID) || slices.Contains(part.Adding, b.ID) {
+				needed[n] += part.Bytes
+			}
+		}
+	}
+
+	for n, b := range c.Brokers {
+		if !b.Disk.Takes(needed[n], s.minFree) {
+			return false
+		}
+	}
+	return found
 }
 
 // move carries out a plan, and says why there is no more to it.

@@ -3,6 +3,9 @@ package config
 // DrainKey is the setting of a broker that is to be emptied.
 const DrainKey = "sluice.broker.drain"
 
+// ReplicationKey is the replication factor of the topics that name none.
+const ReplicationKey = "default.replication.factor"
+
 // MinFreeKey is the percentage of a disk that the balancer leaves free for producers.
 const MinFreeKey = "sluice.balancer.min.free.percent"
 
@@ -61,9 +64,9 @@ var netKeys = []Key{
 		Doc: "If set to * or to the data directory, the broker gets no new replicas. Only the dynamic setting has an effect.",
 	},
 	{
-		Name: "default.replication.factor", Type: Int, Default: "1",
-		Doc: "The replication factor of topics created without one. A single-node broker uses 1. Use 3 in " +
-			"production: 2 leaves one copy while a broker is down.",
+		Name: ReplicationKey, Type: Int, Default: "1",
+		Doc: "The replication factor of topics created without one. If unset, it is 3 in a cluster of three or more brokers. " +
+			"A single-node broker uses 1.",
 	},
 	{
 		Name: "delete.topic.enable", Type: Bool, Default: "true",

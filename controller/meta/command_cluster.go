@@ -124,7 +124,11 @@ type ReplaceReplica struct {
 
 // GrowInternalTopics adds replicas to the internal topics that were created with fewer than their settings and the
 // brokers now allow. At most Max partitions at once; 0: all.
-type GrowInternalTopics struct{ Max int }
+type GrowInternalTopics struct {
+	Max int
+	// Provisional includes the topics of Topic.Provisional.
+	Provisional bool `level:"13"`
+}
 
 // FeatureUpgradeType says whether a level may become lower, with the numbers of UpdateFeatures.
 type FeatureUpgradeType int8

@@ -115,6 +115,9 @@ func (e *execution) newTopic(t NewTopic, internal bool) (topicRecord, error) {
 	if err != nil {
 		return r, err
 	}
+	if (t.Replication == -1 && !internal) || t.Name == SchemasTopic {
+		r.Provisional = e.isProvisional(replication)
+	}
 	partitions := int64(t.Partitions)
 	if partitions == -1 {
 		partitions = e.number("num.partitions")
@@ -194,13 +197,18 @@ func (e *execution) replication(t NewTopic, internal bool) (int, error) {
 			"Replication factor must be larger than 0, or -1 to use the default value.")
 	}
 	if want == -1 {
-		want = int(e.number("default.replication.factor"))
+		want = e.image.DefaultReplication(e.env.Static)
 		if len(e.image.nodes) == 1 { // Beside dedicated controllers, the other brokers may not have joined yet.
 			want = 1
 		}
 	}
 	if internal {
-		want = internalReplicas(e.image.FeatureLevel(), max(want, 1), len(e.usable()))
+		// A broker that is down still counts for the first three replicas: a majority of them can commit without it.
+		brokers := len(e.usable())
+		if brokers == safeReplication-1 && e.image.MaxReplication() >= safeReplication && want >= safeReplication {
+			brokers = safeReplication
+		}
+		want = internalReplicas(e.image.FeatureLevel(), max(want, 1), brokers)
 	}
 	if want < 1 {
 		return 0, kafkaproto.Faultf(kerr.InvalidReplicationFactor,

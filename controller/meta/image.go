@@ -110,6 +110,7 @@ func (i *Image) NextProducerID() kafkaproto.ProducerID { return i.nextProducer }
 func (i *Image) putTopic(old, t *Topic) {
 	if old != nil {
 		t.autoFailover, t.user = old.autoFailover, cmp.Or(t.user, old.user)
+		t.provisional = old.staysProvisional(t.Partitions)
 		t.author = authorFor(t.Config, cmp.Or(t.author, old.author))
 	}
 	i.byName = treeSet(i.byName, t.Name, t)

@@ -49,6 +49,14 @@ func (e *execution) growInternalTopics(c GrowInternalTopics) Result {
 		}
 	}
 
+	if c.Provisional && len(usable) >= safeReplication {
+		for t := range e.image.Topics() {
+			if t.provisional && !e.image.Seeding(t) {
+				res.Partitions = append(res.Partitions, e.growInternal(changes, t, usable, safeReplication, left-len(res.Partitions))...)
+			}
+		}
+	}
+
 	changes.emit()
 	return res
 }

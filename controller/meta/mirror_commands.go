@@ -165,7 +165,7 @@ func (e *execution) createMirrored(c SyncMirror) error {
 	}
 	if isView(c.Config) {
 		t.Partitions = -1
-	} else if replicas := min(int(c.Replication), len(e.image.Brokers())); int64(replicas) > e.number("default.replication.factor") {
+	} else if replicas := min(int(c.Replication), len(e.image.Brokers())); replicas > e.image.DefaultReplication(e.env.Static) {
 		t.Replication = int16(replicas)
 	}
 	e.emit(mirroredTopicRecord{MirroredTopic{Name: c.Topic, Mirror: c.Mirror, SourceID: c.SourceID.String(), Copied: names}})

@@ -83,6 +83,7 @@ type (
 		AutoFailover bool    `json:"autoFailover,omitempty" level:"5"`
 		Author       *Author `json:"author,omitempty" level:"6"`
 		User         string  `json:"user,omitempty" level:"7"` // whose limit the topic counts towards
+		Provisional  bool    `json:"provisional,omitempty" level:"13"`
 	}
 	// viewRecord makes a topic that shows records of another one.
 	viewRecord struct {

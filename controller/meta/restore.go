@@ -295,12 +295,18 @@ func (e *execution) restoreTopic(r topicRecord) error {
 	return e.placeRestored(r, e.image.RestoredTopic(r.Name))
 }
 
-// placeRestored places a topic on this cluster's brokers, with fewer replicas if there are fewer brokers.
+// placeRestored places a topic on this cluster's brokers, with fewer replicas if there are fewer brokers. A provisional
+// topic gets three if it can.
 func (e *execution) placeRestored(r topicRecord, restored *RestoredTopic) (err error) {
 	if restored == nil || len(r.Partitions) == 0 {
 		return nil
 	}
-	replication := min(len(r.Partitions[0].Replicas), max(e.image.MaxReplication(), 1))
+	wanted := len(r.Partitions[0].Replicas)
+	if r.Provisional && e.isProvisional(wanted) && e.image.MaxReplication() >= safeReplication {
+		wanted = safeReplication
+	}
+	replication := min(wanted, max(e.image.MaxReplication(), 1))
+	r.Provisional = (r.Provisional || wanted >= safeReplication) && e.isProvisional(replication)
 	if r.Partitions, err = e.place(r.Name, r.Config, nil, len(restored.Seeds), replication); err != nil {
 		return kafkaproto.Faultf(kerr.BrokerNotAvailable, "topic %s cannot be placed: %s", r.Name, err)
 	}

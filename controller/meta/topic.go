@@ -18,6 +18,7 @@ type Topic struct {
 	ViewOf     kafkaproto.TopicID // the source of a view; zero of a topic with records
 
 	autoFailover bool // the topic was created at feature level 5 or later
+	provisional  bool
 	author       *Author
 	user         string // the principal whose limit it counts towards, if any
 

@@ -35,6 +35,9 @@ const (
 
 func (d Disk) known() bool { return d.Total > 0 }
 
+// Takes reports whether a share of the disk stays free after more bytes are added. An unknown disk takes everything.
+func (d Disk) Takes(more int64, share float64) bool { return d.room(more) >= share }
+
 func (d Disk) scale() float64 { return float64(min(d.Total, maxScale)) }
 
 // room is the free share after more bytes are stored.

@@ -160,10 +160,23 @@ func (b *Broker) described(ask *kmsg.DescribeConfigsRequestResource) ([]config.E
 				"Unexpected broker id, expected %d or empty string, but received %s",
 				b.NodeID, ask.ResourceName)
 		}
-		return b.Config.DescribeBroker(), nil
+		return b.describeBroker(), nil
 	}
 	return nil, kafkaproto.Faultf(kerr.InvalidRequest,
 		"resource type %d has no supported settings", ask.ResourceType)
+}
+
+// describeBroker returns this broker's settings. The default of the replication factor depends on the cluster.
+func (b *Broker) describeBroker() []config.Entry {
+	entries := b.Config.DescribeBroker()
+	for i, e := range entries {
+		if e.Name == config.ReplicationKey && e.Source == config.SourceDefault {
+			factor := strconv.Itoa(b.Controller.Image().DefaultReplication(b.Config.Static()))
+			entries[i].Value = &factor
+			entries[i].Synonyms = []config.Synonym{{Name: e.Name, Value: &factor, Source: e.Source}}
+		}
+	}
+	return entries
 }
 
 // isDefault is all that version 0 says about a value's source. A client takes every other value of a topic for an

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
@@ -35,7 +36,11 @@ func (n *Node) defaultProblems(img *meta.Image) (all []host.Problem) {
 				continue
 			}
 
-			if theirs := other.Defaults.Static().Get(name); theirs != own {
+			theirs := other.Defaults.Static().Get(name)
+			if name == config.ReplicationKey {
+				theirs = strconv.Itoa(img.DefaultReplication(other.Defaults.Static()))
+			}
+			if theirs != own {
 				all = append(all, host.Problem{
 					Kind:   "defaults_differ",
 					Text:   fmt.Sprintf("node %d has %s=%s, but node %d has %s", self, name, own, other.ID, theirs),

@@ -39,6 +39,11 @@ final class Settings {
         // Tests expect replicas to stay where they put them.
         settings.put("sluice.balancer.enable", "false");
 
+        // Tests expect Kafka's one replica, also on three brokers.
+        if (node.cluster.controllers().contains(node)) {
+            settings.putIfAbsent("default.replication.factor", "1");
+        }
+
         // Sluice expires producers when it applies retention.
         String expiryInterval = settings.getProperty("producer.id.expiration.check.interval.ms");
         if (expiryInterval != null) {
