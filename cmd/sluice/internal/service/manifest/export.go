@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -213,16 +214,21 @@ func (f *File) encode(sections []string, schemas []schemaEntry) ([]byte, error) 
 		section(sections, "topics", f.topics), section(sections, "queues", f.queues), section(sections, "views", f.views), f.authorEntries(sections),
 		section(sections, "acls", f.aclEntries()), section(sections, "quotas", f.quotaEntries()), section(sections, "schemas", schemas),
 	}
-	var out bytes.Buffer
-	encoder := yaml.NewEncoder(&out)
-	encoder.SetIndent(2)
 	var root yaml.Node
 	if err := root.Encode(document); err != nil {
 		return nil, err
 	}
-	quoteControls(&root)
-	err := errors.Join(encoder.Encode(&root), encoder.Close())
-	return wording.EscapeJSON(out.Bytes()), err
+	var out bytes.Buffer
+	err := WriteYAML(&out, &root)
+	return out.Bytes(), err
+}
+
+// WriteYAML writes a document, and escapes its control characters.
+func WriteYAML(w io.Writer, root *yaml.Node) error {
+	encoder := yaml.NewEncoder(wording.JSONStream(w))
+	encoder.SetIndent(2)
+	quoteControls(root)
+	return errors.Join(encoder.Encode(root), encoder.Close())
 }
 
 // quoteControls puts each text with a control character into double quotes, within which JSON's escapes are valid.
