@@ -66,13 +66,17 @@ func nearestIn(name string, tables ...[]Key) string {
 	return best
 }
 
-// distance counts the insertions, deletions, replacements and swaps of neighbours between a and b;
-// above limit it may give any number above limit.
+// distance compares two keys. Above limit it may give any number above limit.
 func distance(a, b string, limit int) int {
 	a, b = fold(a), fold(b)
 	if len(a)-len(b) > limit || len(b)-len(a) > limit {
 		return limit + 1
 	}
+	return Edits(a, b)
+}
+
+// Edits counts the insertions, deletions, replacements and transpositions of bytes that turn a into b.
+func Edits(a, b string) int {
 	rows := [3][]int{make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)}
 	for j := range rows[1] {
 		rows[1][j] = j

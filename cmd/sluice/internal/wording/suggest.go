@@ -2,6 +2,8 @@ package wording
 
 import (
 	"fmt"
+
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // maxCompared bounds the length of a name, because a comparison takes quadratic time.
@@ -25,34 +27,9 @@ func Nearest(name string, known []string) string {
 		if max(len(name)-len(k), len(k)-len(name)) >= least {
 			continue
 		}
-		if d := edits(name, k); d < least {
+		if d := config.Edits(name, k); d < least {
 			best, least = k, d
 		}
 	}
 	return best
-}
-
-// edits counts the insertions, deletions, replacements and transpositions of bytes that turn a into b.
-func edits(a, b string) int {
-	var before []int
-	last := make([]int, len(b)+1)
-	for j := range last {
-		last[j] = j
-	}
-	for i := range len(a) {
-		row := make([]int, len(b)+1)
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			row[j+1] = min(row[j]+1, last[j+1]+1, last[j]+cost)
-			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
-				row[j+1] = min(row[j+1], before[j-1]+1)
-			}
-		}
-		before, last = last, row
-	}
-	return last[len(b)]
 }

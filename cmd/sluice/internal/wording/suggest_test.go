@@ -2,6 +2,8 @@ package wording
 
 import (
 	"testing"
+
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 func TestNearest(t *testing.T) {
@@ -14,7 +16,7 @@ func TestNearest(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", name, got, want)
 		}
 	}
-	if d := edits("kitten", "sitting"); d != 3 {
+	if d := config.Edits("kitten", "sitting"); d != 3 {
 		t.Errorf("kitten to sitting takes %d edits, want 3", d)
 	}
 }
