@@ -132,8 +132,8 @@ func TestWindows(t *testing.T) {
 		{"10", "20", Window{From: 10, To: 20}},
 		{"-1h", "", Window{FromMs: now.Add(-time.Hour).UnixMilli()}},
 		{"-1d12h", "", Window{FromMs: now.Add(-36 * time.Hour).UnixMilli()}},
-		{"-1.5d", "1e1d", Window{FromMs: now.Add(-36 * time.Hour).UnixMilli(), ToMs: now.Add(204 * time.Hour).UnixMilli()}},
-		{"-999999d", "", Window{FromMs: now.Add(-1 << 63).UnixMilli()}},
+		{"-1.5d", "10d", Window{FromMs: now.Add(-36 * time.Hour).UnixMilli(), ToMs: now.Add(204 * time.Hour).UnixMilli()}},
+		{"-999999d", "", Window{FromMs: now.AddDate(0, 0, -999999).UnixMilli()}},
 		{"2026-03-01", "1d", Window{FromMs: 1772323200000, ToMs: 1772409600000}},
 		{"@1772323200000", "now", Window{FromMs: 1772323200000, ToMs: now.UnixMilli()}},
 	} {
@@ -141,7 +141,7 @@ func TestWindows(t *testing.T) {
 			t.Errorf("%s to %s: %+v, %v", x.from, x.to, got, err)
 		}
 	}
-	for _, x := range [][2]string{{"soon", ""}, {"NaNd", ""}, {"999999d", ""}, {"", "x"}, {"5", "5"}, {"-1h", "-2h"}, {"", "0"}, {"", "@0"}, {"", "1970-01-01"}, {"-1h", "0"}} {
+	for _, x := range [][2]string{{"soon", ""}, {"NaNd", ""}, {"1e1d", ""}, {"999999999999d", ""}, {"", "x"}, {"5", "5"}, {"-1h", "-2h"}, {"", "0"}, {"", "@0"}, {"", "1970-01-01"}, {"-1h", "0"}} {
 		if w, err := ParseWindow(x[0], x[1], now); err == nil {
 			t.Errorf("%v is %+v", x, w)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -118,14 +117,14 @@ func ParseTime(s string, base, now time.Time) (ms int64, ok bool) {
 			return t.UnixMilli(), true
 		}
 	}
-	d, ok := parseDuration(s)
-	if !ok {
+	d, err := units.ParseMillis(s)
+	if err != nil {
 		return 0, false
 	}
 	if d < 0 {
 		base = now
 	}
-	return base.Add(d).UnixMilli(), true
+	return units.Add(base.UnixMilli(), d), true
 }
 
 // timeLayouts also accept a fraction after the seconds.
@@ -133,18 +132,6 @@ var timeLayouts = []string{
 	"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05",
 	"2006-01-02T15:04Z07:00", "2006-01-02T15:04Z0700", "2006-01-02T15:04",
 	time.DateOnly,
-}
-
-// parseDuration also accepts a number of days that has an exponent, or reaches further back than a time.Duration.
-func parseDuration(s string) (time.Duration, bool) {
-	if d, err := units.ParseDuration(s); err == nil {
-		return d, true
-	}
-
-	number, inDays := strings.CutSuffix(s, "d")
-	days, err := strconv.ParseFloat(number, 64)
-	nanos := max(days*24*float64(time.Hour), math.MinInt64)
-	return time.Duration(nanos), inDays && err == nil && nanos < math.MaxInt64
 }
 
 // Cursor is where to go on: for each partition with something left the offset below which it is.

@@ -85,7 +85,7 @@ func TestRelativeTimesTakeUnits(t *testing.T) {
 	f.now = func() time.Time { return time.Now().Add(35 * time.Hour) }
 
 	for ago, reachesJob := range map[string]bool{
-		"1d12h": true, "1 d 12 h": true, "35 h 30 min": true, "1.5d": true, "1e2d": true, "1d10h": false, "5 min": false,
+		"1d12h": true, "1 d 12 h": true, "35 h 30 min": true, "1.5d": true, "100d": true, "1d10h": false, "5 min": false,
 	} {
 		if got := f.ok("", "consume", "jobs", "-o", "@-"+ago+":end"); (got == "job\n") != reachesJob {
 			t.Errorf("consume from %s ago printed %q", ago, got)
