@@ -22,6 +22,7 @@
 //	kafkaproto/server    listeners and connections
 //	kafkaproto/task      goroutines with an owner
 //	kafkaproto/testcert  CAs and certificates for tests
+//	kafkaproto/textfile  the text of the files that people save
 //	kafkaproto/tier      iteration counts of randomized tests
 //	kafkaproto/units     durations as users type them
 //

@@ -1,22 +1,26 @@
 package config
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // ReadLayer parses a broker's properties file, and notes the settings that Kafka would read differently.
 func ReadLayer(name string, r io.Reader) (Layer, error) {
-	var text bytes.Buffer
-	layer, err := parseLayer(io.TeeReader(r, &text))
+	text, err := textfile.Read(r, MaxPropertiesBytes)
+	if err != nil {
+		return Layer{}, err
+	}
+	layer, err := parseDecoded(asUTF8(text))
 	if err != nil {
 		return Layer{}, err
 	}
 	layer.Name = name
-	kafka, _ := parseDecoded(latin1(text.Bytes())) // If Kafka cannot parse the file, it reads every setting differently.
+	kafka, _ := parseDecoded(latin1(text)) // If Kafka cannot parse the file, it reads every setting differently.
 	for _, key := range slices.Sorted(maps.Keys(layer.Values)) {
 		if value, ok := kafka.Values[key]; !ok || value != layer.Values[key] {
 			layer.notLatin1 = append(layer.notLatin1, key)
@@ -31,15 +35,7 @@ func (l Layer) EncodingWarnings() []Warning {
 	for _, key := range l.notLatin1 {
 		text := fmt.Sprintf("%s: %s has non-ASCII characters, which Sluice reads as UTF-8 and Kafka as Latin-1; Java clients "+
 			`read their files as Kafka does, so a password may not match: write the characters as \uXXXX in every file`, l.Name, key)
-		if isASCII(key + l.Values[key]) {
-			text = fmt.Sprintf("%s: %s follows a UTF-8 byte order mark, so Kafka, which reads the file as Latin-1, ignores it; "+
-				"Sluice applies it", l.Name, key)
-		}
 		warnings = append(warnings, Warning{Key: key, Text: text})
 	}
 	return warnings
-}
-
-func isASCII(s string) bool {
-	return !slices.ContainsFunc([]byte(s), func(b byte) bool { return b >= 0x80 })
 }

@@ -12,7 +12,7 @@ func TestEncodingWarnings(t *testing.T) {
 		{"Latin-1", "ssl.key.password=geheim\xe4", ""},
 		{"comment", "# Schlüssel\nssl.key.password=geheim", ""},
 		{"replaced", "ssl.key.password=geheimä\nssl.key.password=geheim", ""},
-		{"byte order mark", "\ufeffnode.id=1\nbroker.rack=a", "node.id"},
+		{"byte order mark", "\ufeffnode.id=1\nbroker.rack=a", ""},
 		{"byte order mark before a comment", "\ufeff# comment\nnode.id=1", ""},
 	} {
 		layer, err := ReadLayer("file", strings.NewReader(c.file))

@@ -1,18 +1,20 @@
 package config
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // MaxPropertiesBytes bounds a .properties file: a larger one is surely not meant as such.
-const MaxPropertiesBytes = 4 << 20
+const MaxPropertiesBytes = textfile.MaxBytes
 
 // ParseProperties reads a .properties file in Java's format (java.util.Properties.load), in UTF-8 or else Latin-1:
 //
@@ -23,23 +25,8 @@ const MaxPropertiesBytes = 4 << 20
 //
 // A key given twice keeps its last value.
 func ParseProperties(r io.Reader) (map[string]string, error) {
-	layer, err := parseLayer(r)
+	layer, err := ReadLayer("", r)
 	return layer.Values, err
-}
-
-func parseLayer(r io.Reader) (Layer, error) {
-	text, err := io.ReadAll(io.LimitReader(r, MaxPropertiesBytes+1))
-	if err != nil {
-		return Layer{}, fmt.Errorf("read properties: %w", err)
-	}
-	if len(text) > MaxPropertiesBytes {
-		return Layer{}, fmt.Errorf("properties are larger than %d bytes", MaxPropertiesBytes)
-	}
-	decoded, err := decodeText(text)
-	if err != nil {
-		return Layer{}, err
-	}
-	return parseDecoded(decoded)
 }
 
 func parseDecoded(decoded string) (Layer, error) {
@@ -60,25 +47,17 @@ func parseDecoded(decoded string) (Layer, error) {
 	return layer, nil
 }
 
-// decodeText reads UTF-8, and anything else as Latin-1, which is what Kafka assumes. UTF-16 is rejected: as Latin-1 it
-// would yield only unknown keys, and the broker would start without its security settings.
-func decodeText(text []byte) (string, error) {
-	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) ||
-		bytes.IndexByte(text[:min(2, len(text))], 0) >= 0 {
-		return "", errors.New("the file is encoded as UTF-16: save it as UTF-8")
+// asUTF8 reads a text that is not UTF-8 as Latin-1, the encoding of Java's properties.
+func asUTF8(text string) string {
+	if utf8.ValidString(text) {
+		return text
 	}
-	if text = bytes.TrimPrefix(text, []byte("\ufeff")); utf8.Valid(text) {
-		return string(text), nil
-	}
-	return latin1(text), nil
+	return latin1(text)
 }
 
-func latin1(text []byte) string {
-	var decoded strings.Builder
-	for _, b := range text {
-		decoded.WriteRune(rune(b))
-	}
-	return decoded.String()
+func latin1(text string) string {
+	decoded, _ := charmap.ISO8859_1.NewDecoder().String(text) // Each byte is a character.
+	return decoded
 }
 
 // logicalLines joins continued lines and skips blank ones and comments.

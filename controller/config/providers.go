@@ -1,16 +1,16 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 const (
@@ -82,10 +82,7 @@ func (p provider) get(path, key string) (string, error) {
 			return "", errors.New("expected a directory and the name of a file in it")
 		}
 		content, err := p.read(filepath.Join(path, key))
-		if err != nil {
-			return "", err
-		}
-		return decodeText(content)
+		return asUTF8(content), err
 	default:
 		return "", fmt.Errorf("%sclass is %q, but only %sEnvVarConfigProvider, FileConfigProvider and "+
 			"DirectoryConfigProvider are supported", p.prefix, class, providerPackage)
@@ -117,7 +114,7 @@ func (p provider) property(file, key string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	properties, err := ParseProperties(bytes.NewReader(content))
+	properties, err := ParseProperties(strings.NewReader(content))
 	if err != nil {
 		return "", err
 	}
@@ -128,21 +125,17 @@ func (p provider) property(file, key string) (string, error) {
 	return value, nil
 }
 
-func (p provider) read(file string) ([]byte, error) {
+func (p provider) read(file string) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer f.Close()
 	allowed := trimmedList(p.setting("param.allowed.paths"))
 	if len(allowed) > 0 && !slices.ContainsFunc(allowed, func(dir string) bool { return isWithin(dir, file) }) {
-		return nil, fmt.Errorf("the file is outside %sparam.allowed.paths", p.prefix)
+		return "", fmt.Errorf("the file is outside %sparam.allowed.paths", p.prefix)
 	}
-	content, err := io.ReadAll(io.LimitReader(f, MaxPropertiesBytes+1))
-	if len(content) > MaxPropertiesBytes {
-		return nil, fmt.Errorf("the file is larger than %d bytes", MaxPropertiesBytes)
-	}
-	return content, err
+	return textfile.Read(f, MaxPropertiesBytes)
 }
 
 // isWithin reports whether file is dir or lies below it, after symbolic links are resolved.

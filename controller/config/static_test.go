@@ -244,7 +244,9 @@ func TestParseProperties(t *testing.T) {
 		{text: "a=1\nb=\\u12", err: "line 2: malformed"},
 		{text: "a=1\n\nb=\\uzzzz", err: "line 3: malformed"},
 		{text: "# J\xfcrgen\nb=\xe9", want: map[string]string{"b": "é"}},
-		{text: "\xff\xfea\x00=\x00", err: "UTF-16"},
+		{text: "\xff\xfea\x00=\x00\xe9\x00", want: map[string]string{"a": "é"}},
+		{text: "a\x00=\x00", err: "UTF-16"},
+		{text: "a=1\nb\x00=\x002\x00", err: "UTF-16"},
 		{text: strings.Repeat("#", MaxPropertiesBytes+1), err: "larger than"},
 	} {
 		got, err := ParseProperties(strings.NewReader(c.text))
@@ -275,7 +277,7 @@ func FuzzParseProperties(f *testing.F) {
 		}
 		written := escapeProperty(key) + "=" + escapeProperty(value) + "\n"
 		got, err := ParseProperties(strings.NewReader(written))
-		if !utf8.ValidString(written) || strings.Contains(written[:2], "\x00") || key == "" || strings.HasPrefix(written, "\ufeff") {
+		if !utf8.ValidString(written) || strings.Contains(written, "\x00") || key == "" || strings.HasPrefix(written, "\ufeff") {
 			return
 		}
 		if err != nil || got[key] != value {

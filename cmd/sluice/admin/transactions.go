@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 	"github.com/sluicelog/sluice/txn/coordinator"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
@@ -227,7 +228,7 @@ func (c *caller) visible(d coordinator.Description) twophase.Transaction {
 
 // readBody decodes JSON; no body leaves v as it is.
 func readBody(r *http.Request, v any) error {
-	d := json.NewDecoder(r.Body)
+	d := json.NewDecoder(textfile.NewReader(r.Body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil && !errors.Is(err, io.EOF) {
 		return kafkaproto.Faultf(kerr.InvalidRequest, "invalid request body: %v", err)

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 const (
@@ -63,8 +65,8 @@ func (s contextStore) current() (string, error) {
 	if _, err := os.Stat(file); s == "" || err != nil { // A service may have a HOME that it cannot enter.
 		return "", nil
 	}
-	name, err := os.ReadFile(file)
-	return strings.TrimSpace(strings.TrimPrefix(string(name), utf8BOM)), err
+	name, err := textfile.ReadFile(file)
+	return strings.TrimSpace(name), err
 }
 
 func (s contextStore) setCurrent(name string) error {

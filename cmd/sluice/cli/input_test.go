@@ -16,6 +16,8 @@ import (
 	"pgregory.net/rapid"
 )
 
+const utf8BOM = "\ufeff"
+
 func (f *fixture) inputFile(content string) string {
 	f.t.Helper()
 	file := filepath.Join(f.t.TempDir(), "input")
@@ -29,8 +31,8 @@ func TestProduceTextFromOtherSystems(t *testing.T) {
 	f := start(t)
 	for topic, c := range map[string]struct{ input, warning string }{
 		"crlf":  {"a:1\r\nb:2\r\n", "line 1 of the input has a carriage return (CRLF"},
-		"bom":   {utf8BOM + "a:1\nb:2\n", "UTF-8 byte order mark"},
-		"utf16": {"\xfe\xff\x00a\x00:\x001\x00\n\x00b\x00:\x002\x00\n", "UTF-16 byte order mark"},
+		"bom":   {utf8BOM + "a:1\nb:2\n", "byte order mark"},
+		"utf16": {"\xfe\xff\x00a\x00:\x001\x00\n\x00b\x00:\x002\x00\n", "byte order mark"},
 		"blank": {"a:1\n\nb:2\n", "line 2 of the input is blank"},
 	} {
 		f.ok("", "topic", "create", topic)
@@ -196,7 +198,9 @@ func TestJAASFileFromWindows(t *testing.T) {
 	f := offline(t)
 	const lint = "config lint /dev/null --override listeners=SASL_PLAINTEXT://127.0.0.1:0 --override sasl.enabled.mechanisms=PLAIN " +
 		"--override sluice.sasl.jaas.file="
-	const jaas = "KafkaServer {\r\norg.apache.kafka.common.security.plain.PlainLoginModule required user_ada=\"secret\";\r\n};\r\n"
-	f.expectExit(0, "no errors", "", lint+f.inputFile(utf8BOM+jaas))
-	f.expectExit(exitFailed, "UTF-16", "", lint+f.inputFile("\xff\xfeK\x00"))
+	const jaas = "KafkaServer {\norg.apache.kafka.common.security.plain.PlainLoginModule required user_ada=\"secret\";\n};\n"
+	for _, saved := range savedForms(t, jaas) {
+		f.expectExit(0, "no errors", "", lint+f.inputFile(saved))
+	}
+	f.expectExit(exitFailed, "UTF-16", "", lint+f.inputFile("K\x00a\x00"))
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -23,6 +22,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/kerberos"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // loginFlags are the global flags for authentication. None takes a secret, because other users of the host can read
@@ -58,16 +58,17 @@ func isLoginFlag(f *pflag.Flag) bool { return f.Annotations[loginFlag] != nil }
 
 // readSecret returns the only line of a file.
 func readSecret(file string) (string, error) {
-	content, err := os.ReadFile(file)
+	text, err := textfile.ReadFile(file)
 	if err != nil {
 		return "", usagef("%w", err)
 	}
-	if slices.Contains(content, 0) {
-		return "", usagef("%s is binary or encoded as UTF-16: save it as UTF-8", file)
-	}
-	line, rest, _ := strings.Cut(strings.TrimPrefix(string(content), utf8BOM), "\n")
+	return onlyLine(file, text)
+}
+
+func onlyLine(source, text string) (string, error) {
+	line, rest, _ := strings.Cut(text, "\n")
 	if strings.TrimSpace(rest) != "" {
-		return "", usagef("%s must contain only the secret, on its first line", file)
+		return "", usagef("%s must contain only the secret, on its first line", source)
 	}
 	return strings.TrimSuffix(line, "\r"), nil
 }

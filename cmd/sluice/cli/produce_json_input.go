@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/recordjson"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // keylessRun is how many lines without a key and a partition go to one partition.
@@ -77,7 +78,7 @@ func (in *jsonInput) check() error {
 
 // reader returns the function that reads the next selected record, or io.EOF.
 func (in *jsonInput) reader() func() (lineRecord, error) {
-	r := bufio.NewReaderSize(in.e.stdin, 64<<10)
+	r := bufio.NewReader(textfile.NewReader(bufio.NewReaderSize(in.e.stdin, 64<<10)))
 	var number int64
 	return func() (lineRecord, error) {
 		for {
@@ -87,7 +88,6 @@ func (in *jsonInput) reader() func() (lineRecord, error) {
 			}
 
 			number++
-			line = bytes.TrimPrefix(line, []byte(utf8BOM))
 			if !in.lines.has(number) || len(bytes.TrimSpace(line)) == 0 {
 				continue
 			}

@@ -10,10 +10,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/text/encoding/unicode"
-)
 
-const utf8BOM = "\ufeff"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
+)
 
 // binaryVerb matches the format verbs whose fields may contain any byte.
 var binaryVerb = regexp.MustCompile(`%[KVT]|\{(big|little|byte)`)
@@ -31,8 +30,12 @@ func (e *env) textInput(o *produceFlags) (io.Reader, error) {
 		}
 		return e.stdin, nil
 	}
+	var in io.Reader = bufio.NewReaderSize(e.stdin, 64<<10)
+	if o.normalize {
+		in = textfile.NewReader(in)
+	}
 	return &textReader{
-		in: bufio.NewReaderSize(e.stdin, 64<<10), normalize: o.normalize, line: 1, previous: '\n',
+		in: in, normalize: o.normalize, line: 1, previous: '\n',
 		blankIsValue: o.keyDelim == "" && strings.Count(layout, "%") <= 1,
 		warn: func(line int, finding string) {
 			e.warn("line %d of the input %s; it is sent unchanged unless you add --normalize", line, finding)
@@ -73,9 +76,9 @@ func (r *lastLineReader) Read(p []byte) (int, error) {
 }
 
 // textReader passes its input through unchanged and warns once of each kind of editor artifact. With normalize it
-// decodes UTF-16, drops a byte order mark and blank lines, and turns CRLF and CR into LF.
+// drops blank lines, and turns CRLF and CR into LF.
 type textReader struct {
-	in           *bufio.Reader
+	in           io.Reader
 	normalize    bool
 	blankIsValue bool
 	warn         func(line int, finding string)
@@ -87,12 +90,6 @@ type textReader struct {
 
 // Read implements io.Reader.
 func (r *textReader) Read(p []byte) (int, error) {
-	if !r.started {
-		r.started = true
-		if err := r.readEncoding(); err != nil {
-			return 0, err
-		}
-	}
 	for {
 		n, err := r.in.Read(p)
 		if !r.normalize {
@@ -105,29 +102,12 @@ func (r *textReader) Read(p []byte) (int, error) {
 	}
 }
 
-func (r *textReader) readEncoding() error {
-	head, err := r.in.Peek(1)
-	if err != nil || head[0] < utf8BOM[0] { // Waiting for more bytes would delay a short line from a terminal.
-		return err
-	}
-	if head, err = r.in.Peek(len(utf8BOM)); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	switch utf16 := bytes.HasPrefix(head, []byte{0xff, 0xfe}) || bytes.HasPrefix(head, []byte{0xfe, 0xff}); {
-	case utf16 && r.normalize:
-		r.in = bufio.NewReader(unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(r.in))
-	case utf16:
-		r.warn(1, "starts with a UTF-16 byte order mark (BOM)")
-	case string(head) == utf8BOM && r.normalize:
-		_, err = r.in.Discard(len(utf8BOM))
-		return err
-	case string(head) == utf8BOM:
-		r.warn(1, "starts with a UTF-8 byte order mark (BOM)")
-	}
-	return nil
-}
-
 func (r *textReader) inspect(p []byte) {
+	if !r.started && textfile.Decode(p) != string(p) {
+		r.warn(1, "starts with a byte order mark (BOM)")
+	}
+	r.started = true
+
 	for part := range bytes.Lines(p) {
 		if !r.warnedCR && bytes.IndexByte(part, '\r') >= 0 {
 			r.warnedCR = true

@@ -1,18 +1,15 @@
 package cli
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // propertySource holds the flags that supply client properties, besides --command-config.
@@ -120,22 +117,18 @@ func (e *env) selectedContext() (string, error) {
 const javaSyntaxHeader = "# Sluice context, in Java properties syntax."
 
 // librdkafkaLogin matches the credentials that only librdkafka reads. Its files have no backslash escapes.
-var librdkafkaLogin = regexp.MustCompile(`(?m)^[ \t\x{feff}]*sasl\.(username|password|oauthbearer\.client\.secret)[ \t]*=.*`)
+var librdkafkaLogin = regexp.MustCompile(`(?m)^[ \t]*sasl\.(username|password|oauthbearer\.client\.secret)[ \t]*=.*`)
 
 // readClientFile reads a properties file of the Java client or of librdkafka.
 func readClientFile(name string) (map[string]string, error) {
-	f, err := os.Open(name)
+	text, err := textfile.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(io.LimitReader(f, config.MaxPropertiesBytes+1))
-	if err = errors.Join(err, f.Close()); err != nil {
-		return nil, err
+	if !strings.Contains(text, javaSyntaxHeader) {
+		text = librdkafkaLogin.ReplaceAllStringFunc(text, func(line string) string { return strings.ReplaceAll(line, `\`, `\\`) })
 	}
-	if !bytes.Contains(text, []byte(javaSyntaxHeader)) {
-		text = librdkafkaLogin.ReplaceAllFunc(text, func(line []byte) []byte { return bytes.ReplaceAll(line, []byte(`\`), []byte(`\\`)) })
-	}
-	values, err := config.ParseProperties(bytes.NewReader(text))
+	values, err := config.ParseProperties(strings.NewReader(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/unclean"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // surveyInput is the argument that stands for surveys on standard input.
@@ -28,7 +29,7 @@ func (r *recovery) loadInput(args []string) error {
 		return nil
 	}
 
-	decoder := json.NewDecoder(r.stdin)
+	decoder := json.NewDecoder(textfile.NewReader(r.stdin))
 	for read := 0; ; read++ {
 		var text json.RawMessage
 		err := decoder.Decode(&text)

@@ -1,22 +1,14 @@
 package cli
 
 import (
-	"bytes"
-	"io"
 	"os"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
-
-// maxSchemaFile only stops a wrong file from filling the memory. The registry has its own, lower limit.
-const maxSchemaFile = 16 << 20
 
 // schemaFileFlags describe the schema file of register and check.
 type schemaFileFlags struct {
@@ -47,7 +39,7 @@ func (o *schemaFileFlags) read(e *env, file string) (s schemas.Schema, err error
 	return s, err
 }
 
-// readSchemaFile reads UTF-8, or UTF-16 with a byte order mark. The name "-" is standard input.
+// readSchemaFile reads standard input for the name "-".
 func (e *env) readSchemaFile(file string) (string, error) {
 	in := e.stdin
 	if file != "-" {
@@ -58,16 +50,11 @@ func (e *env) readSchemaFile(file string) (string, error) {
 		defer f.Close()
 		in = f
 	}
-	text, err := io.ReadAll(io.LimitReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), maxSchemaFile+1))
-	switch {
-	case err != nil:
-		return "", usagef("%w", err)
-	case len(text) > maxSchemaFile:
-		return "", usagef("%s is larger than %s", file, bytesText(maxSchemaFile))
-	case !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0:
-		return "", usagef("%s is not UTF-8 text: save it as UTF-8", file)
+	text, err := schemas.ReadText(in)
+	if err != nil {
+		return "", usagef("%s: %w", file, err)
 	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), nil
+	return text, nil
 }
 
 func (e *env) schemaRegisterCommand(url *string) *cobra.Command {

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // passwordChange is the input of `user create` and `user password`.
@@ -64,6 +65,9 @@ func (e *env) passwordCommand(change *passwordChange, cmd *cobra.Command) *cobra
 		if err != nil {
 			return err
 		}
+		if strings.TrimSpace(password) != password {
+			return usagef("the new password starts or ends with white space; remove it")
+		}
 		change.Name, change.Password = args[0], password
 		if err := change.Validate(); err != nil {
 			return err
@@ -90,8 +94,11 @@ func (e *env) newPassword(file string) (password string, err error) {
 	}
 	input, ok := e.stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(input.Fd())) {
-		text, err := io.ReadAll(io.LimitReader(e.stdin, 2*access.MaxPasswordBytes))
-		return strings.TrimRight(string(text), "\r\n"), err
+		text, err := textfile.Read(e.stdin, textfile.MaxBytes)
+		if err != nil {
+			return "", usagef("standard input: %w", err)
+		}
+		return onlyLine("standard input", text)
 	}
 	// In raw mode Ctrl-C ends the prompt instead of the process, so the terminal is always restored.
 	state, err := term.MakeRaw(int(input.Fd()))

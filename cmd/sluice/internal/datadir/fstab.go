@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // entry is a line of fstab(5).
@@ -20,7 +21,7 @@ var octalEscape = regexp.MustCompile(`\\[0-3][0-7]{2}`)
 
 // parseFstab returns the entries whose mount points can hide a data directory. Like mount(8), it skips invalid lines.
 func parseFstab(text string) (listed []entry) {
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	for line := range strings.Lines(textfile.Decode([]byte(text))) {
 		fields := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\r\n", r) })
 		if len(fields) < 3 || strings.HasPrefix(fields[0], "#") {
 			continue

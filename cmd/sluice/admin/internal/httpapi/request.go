@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/coverage"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // maxNameBytes is the longest string that the Kafka protocol can carry.
@@ -72,7 +73,7 @@ func (route Route) Parse(from *http.Request) (r *Request, err error) {
 			return nil, invalid("unknown parameter %.80q; this route accepts %v", name, route.Parameters)
 		}
 	}
-	if r.body, err = io.ReadAll(from.Body); err != nil {
+	if r.body, err = io.ReadAll(textfile.NewReader(from.Body)); err != nil {
 		return nil, invalid("failed to read the body: %v", err)
 	}
 	if len(r.body) > 0 && from.Method != http.MethodPost && from.Method != http.MethodPatch {

@@ -27,10 +27,6 @@ var errIncomplete = errors.New("the JSON object is incomplete; the input may be 
 
 // Parse reads one line. Only the field "value" is required, because a missing one would be stored as a tombstone.
 func Parse(line []byte) (Line, error) {
-	if bytes.HasPrefix(line, []byte{0xff, 0xfe}) || bytes.HasPrefix(line, []byte{0xfe, 0xff}) {
-		return Line{}, errors.New("the input is UTF-16; save it as UTF-8")
-	}
-
 	p := parser{json.NewDecoder(bytes.NewReader(line))}
 	p.UseNumber()
 	parsed, err := p.record()

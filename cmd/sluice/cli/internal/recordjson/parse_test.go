@@ -77,7 +77,6 @@ var badLines = map[string]string{
 	`{"value":"\udc80"}`:                      "not valid UTF-8",
 	`{"value":"\ud83d\u0041"}`:                "not valid UTF-8",
 	"{\"value\":\"caf\xe9\"}":                 "not valid UTF-8",
-	"\xff\xfe{\x00":                           "UTF-16",
 }
 
 func TestBadLines(t *testing.T) {

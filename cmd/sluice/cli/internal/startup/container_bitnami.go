@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 const (
@@ -136,8 +137,8 @@ func (r *reading) readCertificatePassword(env config.Layer) {
 	}
 	delete(env.Values, fileKey)
 
-	content, err := os.ReadFile(r.in.Root + file)
-	password := strings.TrimSpace(string(content))
+	content, err := textfile.ReadFile(r.in.Root + file)
+	password := strings.TrimSpace(content)
 	switch set := cmp.Or(env.Values[key], r.get("ssl.keystore.password")); {
 	case err != nil:
 		r.warnf(key, "ignoring %s: %v", variable(fileKey), r.in.explainOwner(err))
@@ -172,7 +173,7 @@ func (r *reading) setFromFile(key, file string) {
 	if err != nil {
 		r.rejectf("%s: %w", key, r.in.explainOwner(err))
 	}
-	r.setDefault(key, string(text))
+	r.setDefault(key, textfile.Decode(text))
 }
 
 // addBitnamiUsers creates the users of KAFKA_CLIENT_USERS for each enabled mechanism on every listener, and the
@@ -287,11 +288,11 @@ func (r *reading) bitnamiVariable(name string) (string, error) {
 		return r.in.Getenv(name), nil
 	}
 
-	content, err := os.ReadFile(r.in.Root + file)
+	content, err := textfile.ReadFile(r.in.Root + file)
 	if err != nil {
 		return "", fmt.Errorf("%s_FILE: %w", name, r.in.explainOwner(err))
 	}
-	value := strings.TrimSpace(string(content))
+	value := strings.TrimSpace(content)
 	if value == "" {
 		return "", fmt.Errorf("%s_FILE: %s is empty", name, file)
 	}

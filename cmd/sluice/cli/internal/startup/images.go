@@ -4,13 +4,13 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // secretsDir is where the apache and Confluent images look for keystores and their passwords.
@@ -102,17 +102,17 @@ func (r *reading) translateSecrets(env config.Layer) {
 		case m[2] == "filename" && env.Values[location] == "":
 			r.set(env, location, file)
 		case m[2] == "credentials" && env.Values[password] == "":
-			content, err := os.ReadFile(file)
+			content, err := textfile.ReadFile(file)
 			if errors.Is(err, fs.ErrPermission) {
 				r.rejectf("%s: %w", variable(name), r.in.explainOwner(err))
 			} else if err != nil {
 				r.rejectf("%s: %w; mount the file, or set %s", variable(name), err, variable(password))
 			}
-			r.set(env, password, strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff")))
+			r.set(env, password, strings.TrimSpace(content))
 		case m[2] == "filename" && filepath.Clean(env.Values[location]) != file:
 			r.overridden(location, variable(name), r.asVariable(location))
 		case m[2] == "credentials":
-			if content, err := os.ReadFile(file); err != nil || strings.TrimSpace(string(content)) != env.Values[password] {
+			if content, err := textfile.ReadFile(file); err != nil || strings.TrimSpace(content) != env.Values[password] {
 				r.overridden(password, variable(name), r.asVariable(password))
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 	"github.com/sluicelog/sluice/log/salvage"
 )
 
@@ -70,7 +71,7 @@ func (a assignment) name() kafkaproto.TopicPartition {
 // ReadSurvey parses a survey in JSON.
 func ReadSurvey(r io.Reader) (*Survey, error) {
 	var s Survey
-	if err := json.NewDecoder(io.LimitReader(r, maxSurveyBytes)).Decode(&s); err != nil {
+	if err := json.NewDecoder(io.LimitReader(textfile.NewReader(r), maxSurveyBytes)).Decode(&s); err != nil {
 		return nil, fmt.Errorf("not the output of `sluice recover --survey`: %w", err)
 	}
 	if s.Version < 1 || s.Version > surveyVersion {

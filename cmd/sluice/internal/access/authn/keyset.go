@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
@@ -103,7 +104,7 @@ func (k *keySet) read(ctx context.Context) (keys signingKeys, err error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := json.NewDecoder(io.LimitReader(body, maxKeySetBytes)).Decode(&set); err != nil {
+	if err := json.NewDecoder(io.LimitReader(textfile.NewReader(body), maxKeySetBytes)).Decode(&set); err != nil {
 		return keys, fmt.Errorf("not a JSON key set of at most %d bytes: %w", maxKeySetBytes, err)
 	}
 	if set.Keys == nil {

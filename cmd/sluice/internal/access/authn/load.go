@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/network"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // maxLoginBytes bounds the requests before authentication that carry no OAuth token or Kerberos ticket.
@@ -284,14 +284,11 @@ func serverEntries(settings scope) (entries []JAASEntry, err error) {
 
 // ReadJAASSection returns the entries of the first of the named sections that a JAAS file has.
 func ReadJAASSection(file string, names ...string) ([]JAASEntry, error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("read the JAAS file: %w", err)
 	}
-	if strings.ContainsRune(string(text), 0) {
-		return nil, fmt.Errorf("%s is binary or encoded as UTF-16: save it as UTF-8", file)
-	}
-	sections, err := parseJAASFile(strings.TrimPrefix(string(text), "\ufeff"))
+	sections, err := parseJAASFile(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}

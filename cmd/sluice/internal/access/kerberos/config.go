@@ -68,7 +68,7 @@ func (r *configReader) read(file string) error {
 		return err
 	}
 
-	relations, err := parseProfile(string(data))
+	relations, err := parseProfile(data)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}

@@ -38,6 +38,7 @@ func TestConfigForms(t *testing.T) {
 	for name, text := range map[string]string{
 		"plain":      sampleConfig,
 		"Windows":    "\ufeff" + strings.ReplaceAll(sampleConfig, "\n", "\r\n"),
+		"UTF-16":     "\xff\xfe" + strings.Join(strings.Split(sampleConfig, ""), "\x00") + "\x00",
 		"comments":   "A title\n" + strings.ReplaceAll(sampleConfig, "\n", "\t# note\n; more\n"),
 		"quotes":     strings.ReplaceAll(sampleConfig, " = A.TEST", `="A.TEST"`),
 		"braces":     strings.ReplaceAll(sampleConfig, " {", "\n{"),

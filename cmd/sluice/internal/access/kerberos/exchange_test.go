@@ -306,7 +306,7 @@ func FuzzFiles(f *testing.F) {
 	f.Add([]byte(sampleConfig))
 
 	f.Fuzz(func(t *testing.T, data []byte) {
-		_, _ = parseProfile(string(data))
+		_, _ = parseProfile(data)
 		table, _ := parseKeytab(data)
 		found, _ := parseTicketFile(data, noon)
 		for _, ticket := range found.tickets {

@@ -1,9 +1,11 @@
 package kerberos
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
 	"strings"
+
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // maxNesting bounds the braces of a krb5.conf.
@@ -17,11 +19,12 @@ type relation struct {
 }
 
 // parseProfile reads the syntax of krb5.conf. Errors quote nothing, because the file may be a misplaced secret.
-func parseProfile(text string) ([]relation, error) {
-	if strings.ContainsRune(text, 0) {
-		return nil, errors.New("the file is binary or encoded as UTF-16: save it as UTF-8")
+func parseProfile(data []byte) ([]relation, error) {
+	text, err := textfile.Read(bytes.NewReader(data), maxFileBytes)
+	if err != nil {
+		return nil, err
 	}
-	text = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n", "\t", " ").Replace(text)
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\t", " ").Replace(text)
 
 	var p profileParser
 	for i, line := range strings.Split(text, "\n") {

@@ -117,6 +117,14 @@ func TestInlinePEM(t *testing.T) {
 	}
 }
 
+func TestPEMInUTF16(t *testing.T) {
+	text := "\xff\xfe" + strings.Join(strings.Split(fixture(t, "pkcs8-3des.pem"), ""), "\x00") + "\x00"
+	m, err := Load(config.TLS{Key: text, Chain: text, Trust: text, KeyPassword: "key-pass"})
+	if err != nil || len(m.Pairs) != 1 || len(m.Trusted) != 2 {
+		t.Errorf("got %+v, %v", m, err)
+	}
+}
+
 func TestInvalidStores(t *testing.T) {
 	ca := testcert.NewCA(t)
 	trust := string(ca.PEM)

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 var (
@@ -27,7 +29,7 @@ var (
 // properties file lose them, and environment variables often spell them as \n. Unlike encoding/pem, it reports a
 // truncated block, so that a partly written file is not loaded.
 func pemBlocks(data []byte) ([]*pem.Block, error) {
-	rest := strings.NewReplacer(`\n`, "\n", `\r`, "\n").Replace(string(data))
+	rest := strings.NewReplacer(`\n`, "\n", `\r`, "\n").Replace(textfile.Decode(data))
 	var blocks []*pem.Block
 	for at := pemBegin.FindStringSubmatchIndex(rest); at != nil; at = pemBegin.FindStringSubmatchIndex(rest) {
 		block := &pem.Block{Type: rest[at[4]:at[5]]}

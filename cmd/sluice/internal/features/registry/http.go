@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 const (
@@ -102,7 +103,7 @@ func (c *call) serve(w http.ResponseWriter) (body any, err error) {
 	c.actor.Request = c.route.pattern
 	if c.http.Body != nil && (c.http.Method == http.MethodPost || c.http.Method == http.MethodPut) {
 		httpbudget.LimitBody(w, c.http, maxBodyBytes)
-		if c.body, err = io.ReadAll(c.http.Body); errors.As(err, new(*http.MaxBytesError)) {
+		if c.body, err = io.ReadAll(textfile.NewReader(c.http.Body)); errors.As(err, new(*http.MaxBytesError)) {
 			return nil, rules.Errorf(rules.TooLarge, "The request exceeds %d MiB. A schema is limited to 1 MiB.", maxBodyBytes>>20)
 		} else if err != nil {
 			return nil, rules.Errorf(rules.BadRequest, "Failed to read the request: %v", err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // fileID returns the ID in a name such as 7.avsc or 7-order.avsc, or zero.
@@ -96,5 +97,5 @@ func readSchema(dir fs.FS, name string) (string, error) {
 		return "", fmt.Errorf("%s exceeds 1 MiB", name)
 	}
 	text, err := fs.ReadFile(dir, name)
-	return string(text), err
+	return textfile.Decode(text), err
 }

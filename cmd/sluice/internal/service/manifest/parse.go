@@ -17,10 +17,10 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quota"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 const maxFileBytes = 32 << 20
@@ -38,13 +38,11 @@ func Load(path string) (*File, error) {
 // Parse reads all YAML documents of a stream. Its errors start with name and the line.
 func Parse(name string, in io.Reader) (*File, error) {
 	whole := place{file: name}
-	data, err := io.ReadAll(io.LimitReader(in, maxFileBytes+1))
+	text, err := textfile.Read(in, maxFileBytes)
 	if err != nil {
-		return nil, whole.wrap(err)
+		return nil, whole.invalid("%v", err)
 	}
-	if len(data) > maxFileBytes {
-		return nil, whole.invalid("the file is larger than %s; split it", wording.Bytes(maxFileBytes))
-	}
+	data := []byte(text)
 	f, err := parse(name, data)
 	if err != nil {
 		return nil, cmp.Or(otherFormat(whole, data), err)

@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 
@@ -69,16 +67,14 @@ func (r *reader) schemaFile(n *yaml.Node, path string) string {
 		return ""
 	}
 	defer in.Close()
-	text, err := io.ReadAll(io.LimitReader(in, format.MaxSchemaBytes+1))
+	text, err := schemas.ReadText(in)
 	switch r.expanded += len(text); {
 	case err != nil:
-		r.failf(n, "%v", err)
+		r.failf(n, "%s: %v", path, err)
 	case len(text) > format.MaxSchemaBytes || r.expanded > maxExpandedBytes:
 		r.failf(n, "%s: %v", path, format.ErrTooLarge)
-	case len(text) == 0 || !utf8.Valid(text):
-		r.failf(n, "%s is empty or not UTF-8 text", path)
 	}
-	return strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "\r\n", "\n")
+	return text
 }
 
 func (r *reader) json(f field) json.RawMessage {

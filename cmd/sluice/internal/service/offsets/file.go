@@ -2,31 +2,31 @@ package offsets
 
 import (
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // Table holds an offset for each of its partitions.
 type Table map[service.Partition]int64
 
 // ParseTable reads lines of topic, partition and offset. The separator is white space (rpk), a comma
-// (kafka-consumer-groups.sh --export), a semicolon or a slash (sluice group offsets -o name). The text may be UTF-16
-// with a byte order mark, lines may end in CR, and a header row may name the three columns in any order.
+// (kafka-consumer-groups.sh --export), a semicolon or a slash (sluice group offsets -o name). Lines may end in CR. A header
+// row may name the three columns in any order, and may follow a title.
 func ParseTable(r io.Reader) (Table, error) {
-	data, err := io.ReadAll(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))
+	data, err := textfile.Read(r, math.MaxInt32)
 	if err != nil {
-		return nil, err
+		return nil, service.Errorf(service.Invalid, "%w", err)
 	}
 	table, order := Table{}, []int{0, 1, 2}
-	separators := strings.NewReplacer(",", " ", ";", " ", "/", " ", `"`, "", "\ufeff", "")
-	for i, text := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)), "\n") {
-		line, fields := i+1, strings.Fields(separators.Replace(text))
+	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(data), "\n")
+	header := slices.IndexFunc(lines, func(text string) bool { return columnOrder(cells(text)) != nil })
+	for i, text := range lines {
+		line, fields := i+1, cells(text)
 		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") || line == 1 && len(fields) == 1 && strings.HasPrefix(fields[0], "sep=") {
 			continue
 		}
@@ -35,6 +35,9 @@ func ParseTable(r io.Reader) (Table, error) {
 			continue
 		}
 		p, offset, ok := parseRow(fields, order)
+		if !ok && i < header {
+			continue
+		}
 		if !ok {
 			return nil, service.Errorf(service.Invalid, "line %d: expected TOPIC PARTITION OFFSET, got %.80q", line, text)
 		}
@@ -48,6 +51,10 @@ func ParseTable(r io.Reader) (Table, error) {
 	}
 	return table, nil
 }
+
+var separators = strings.NewReplacer(",", " ", ";", " ", "/", " ", `"`, "")
+
+func cells(line string) []string { return strings.Fields(separators.Replace(line)) }
 
 // columnOrder returns the positions of topic, partition and offset in a header row, or nil for any other row.
 func columnOrder(fields []string) (order []int) {

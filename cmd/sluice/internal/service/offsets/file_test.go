@@ -19,6 +19,7 @@ func TestParseTableFromSpreadsheets(t *testing.T) {
 	}
 	for _, text := range []string{
 		utf16, "orders;0;5\rorders;1;7\r", "sep=;\nTopic;Partition;Offset\norders;0;5\n;;\norders;1;7",
+		"Offsets of billing;;\nExported 2026-01-01\n\nTopic;Partition;Offset\norders;0;5\norders;1;7",
 		"#TYPE Row\r\n\"Offset\",\"Topic\",\"Partition\"\r\n\"5\",\"orders\",\"0\"\r\n\"7\",\"orders\",\"1\"\r\n",
 	} {
 		if got, err := ParseTable(strings.NewReader(text)); err != nil || !maps.Equal(got, want) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/network"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -112,11 +113,11 @@ func (h host) transport(caFile string) (*http.Transport, error) {
 	if caFile == "" {
 		return t, nil
 	}
-	pem, err := os.ReadFile(caFile)
+	pem, err := textfile.ReadFile(caFile)
 	if err != nil {
 		return nil, fmt.Errorf("sluice.remote.ca.file: %w", err)
 	}
-	if t.TLSClientConfig.RootCAs = x509.NewCertPool(); !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+	if t.TLSClientConfig.RootCAs = x509.NewCertPool(); !t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(pem)) {
 		return nil, fmt.Errorf("sluice.remote.ca.file: %s holds no PEM certificate", caFile)
 	}
 	return t, nil

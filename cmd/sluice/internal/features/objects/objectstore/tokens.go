@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/jwt"
 
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
@@ -113,21 +113,21 @@ func (h host) azureWorkload() (keySource, error) {
 		return nil, errors.New("sluice.remote.credentials=workload-identity needs an https URL in AZURE_AUTHORITY_HOST")
 	}
 	return func(ctx context.Context) (keys, error) {
-		assertion, err := os.ReadFile(h.getenv("AZURE_FEDERATED_TOKEN_FILE"))
+		assertion, err := textfile.ReadFile(h.getenv("AZURE_FEDERATED_TOKEN_FILE"))
 		if err != nil {
 			return keys{}, fmt.Errorf("AZURE_FEDERATED_TOKEN_FILE: %w", err)
 		}
 		return h.requestToken(ctx, http.MethodPost, address, "Content-Type", "application/x-www-form-urlencoded", url.Values{
 			"grant_type": {"client_credentials"}, "client_id": {h.getenv("AZURE_CLIENT_ID")}, "scope": {azureResource + ".default"},
 			"client_assertion_type": {"urn:ietf:params:oauth:client-assertion-type:jwt-bearer"},
-			"client_assertion":      {strings.TrimSpace(string(assertion))},
+			"client_assertion":      {strings.TrimSpace(assertion)},
 		})
 	}, nil
 }
 
 // readGoogleKey rejects the other types of credential file, some of which name a program to run.
 func readGoogleKey(file string) (*jwt.Config, error) {
-	data, err := os.ReadFile(file)
+	data, err := textfile.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("sluice.remote.credentials.file: %w", err)
 	}
@@ -138,7 +138,7 @@ func readGoogleKey(file string) (*jwt.Config, error) {
 		PEM      string `json:"private_key"`
 		TokenURL string `json:"token_uri"`
 	}
-	if json.Unmarshal(data, &key) != nil || key.Type != "service_account" || key.Email == "" || key.PEM == "" || !isPrivate(key.TokenURL) {
+	if json.Unmarshal([]byte(data), &key) != nil || key.Type != "service_account" || key.Email == "" || key.PEM == "" || !isPrivate(key.TokenURL) {
 		return nil, fmt.Errorf("sluice.remote.credentials.file: %s is not a JSON key of type service_account with an https token_uri", file)
 	}
 	return &jwt.Config{Email: key.Email, PrivateKeyID: key.ID, PrivateKey: []byte(key.PEM), TokenURL: key.TokenURL, Scopes: []string{googleScope}}, nil

@@ -1,0 +1,58 @@
+package textfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// MaxBytes limits the text that ReadFile returns.
+const MaxBytes = 4 << 20
+
+// ErrBinary reports a zero byte, which no text contains.
+var ErrBinary = errors.New("the file is binary, or UTF-16 without a byte order mark: save it as UTF-8")
+
+// NewReader decodes a stream.
+func NewReader(r io.Reader) io.Reader {
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+}
+
+// Decode decodes bytes that have already been read.
+func Decode(data []byte) string {
+	text, _ := io.ReadAll(NewReader(bytes.NewReader(data))) // Neither reader fails.
+	return string(text)
+}
+
+// Read returns a whole text of at most limit bytes. Its errors quote nothing, because the text may be a secret.
+func Read(r io.Reader, limit int) (string, error) {
+	text, err := io.ReadAll(io.LimitReader(NewReader(r), int64(limit)+1))
+	switch {
+	case err != nil:
+		return "", err
+	case len(text) > limit:
+		return "", fmt.Errorf("the file is larger than %d bytes", limit)
+	case bytes.IndexByte(text, 0) >= 0:
+		return "", ErrBinary
+	}
+	return string(text), nil
+}
+
+// ReadFile returns the text of a file. Its errors name the file.
+func ReadFile(name string) (string, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+
+	text, err := Read(file, MaxBytes)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
+}
