@@ -26,7 +26,7 @@ type Listener struct {
 	Protocol string
 	// Addr is host:port; port 0 takes a free one.
 	Addr string
-	// TLS is needed for SSL, see LoadTLS.
+	// TLS is needed for SSL.
 	TLS *tls.Config
 }
 

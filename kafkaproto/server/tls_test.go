@@ -7,48 +7,36 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"io"
 	"math/big"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// certs is an authority with a server's and a client's certificate, and their PEM files.
+// certs is an authority with a server's and a client's certificate.
 type certs struct {
-	dir          string
-	ca           *x509.Certificate
-	caKey        *ecdsa.PrivateKey
-	cert, key    string
-	caFile       string
-	roots        *x509.CertPool
-	clientKeyPEM tls.Certificate
+	roots                   *x509.CertPool
+	serverKey, clientKeyPEM tls.Certificate
 }
 
 func newCerts(t testing.TB) *certs {
 	t.Helper()
-	dir := t.TempDir()
-	c := &certs{
-		dir: dir, roots: x509.NewCertPool(),
-		cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir, "key.pem"),
-		caFile: filepath.Join(dir, "ca.pem"),
-	}
+	c := &certs{roots: x509.NewCertPool()}
 	der, key := c.sign(t, "test authority", nil, nil)
 	ca, err := x509.ParseCertificate(der)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.ca, c.caKey = ca, key
 	c.roots.AddCert(ca)
-	writePEM(t, c.caFile, "CERTIFICATE", der)
-	c.issueServer(t, "localhost")
-	der, key = c.sign(t, "client", c.ca, c.caKey)
-	c.clientKeyPEM = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+	issue := func(name string) tls.Certificate {
+		der, private := c.sign(t, name, ca, key)
+		return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}
+	}
+	c.serverKey = issue("localhost")
+	c.clientKeyPEM = issue("client")
 	return c
 }
 
@@ -80,34 +68,9 @@ func (c *certs) sign(
 	return der, key
 }
 
-func (c *certs) issueServer(t testing.TB, name string) {
-	t.Helper()
-	der, key := c.sign(t, name, c.ca, c.caKey)
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	writePEM(t, c.cert, "CERTIFICATE", der)
-	writePEM(t, c.key, "PRIVATE KEY", pkcs8)
-}
-
-func writePEM(t testing.TB, name, kind string, der []byte) {
-	t.Helper()
-	b := pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
-	if err := os.WriteFile(name, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func (c *certs) files() TLSFiles { return TLSFiles{Cert: c.cert, Key: c.key} }
-
 func (c *certs) server(t testing.TB) *tls.Config {
 	t.Helper()
-	conf, err := LoadTLS(c.files(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return conf
+	return &tls.Config{Certificates: []tls.Certificate{c.serverKey}}
 }
 
 func (c *certs) client() *tls.Config {
@@ -178,16 +141,9 @@ func TestTLSFail(t *testing.T) {
 
 func TestMutualTLS(t *testing.T) {
 	certs := newCerts(t)
-	f := certs.files()
-	f.ClientAuth = tls.RequireAndVerifyClientCert
-	if _, err := LoadTLS(f, nil); err == nil {
-		t.Fatal("client certificates are demanded without an authority")
-	}
-	f.CA = certs.caFile
-	conf, err := LoadTLS(f, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conf := certs.server(t)
+	conf.ClientAuth = tls.RequireAndVerifyClientCert
+	conf.ClientCAs = certs.roots
 	var log lines
 	s := startTLS(t, func(r *Request) {
 		r.ReplyBuf([]byte(r.Conn.TLS().VerifiedChains[0][0].Subject.CommonName), nil)
@@ -195,16 +151,10 @@ func TestMutualTLS(t *testing.T) {
 
 	with := certs.client()
 	with.Certificates = []tls.Certificate{certs.clientKeyPEM}
-	with.ClientSessionCache = tls.NewLRUClientSessionCache(1)
-	for range 2 {
-		c := dialTLS(t, s, with)
-		c.send([]byte("who am I"))
-		c.want("client")
-		if c.Conn.(*tls.Conn).ConnectionState().DidResume {
-			t.Fatal("a session with a client certificate was resumed")
-		}
-		c.Close()
-	}
+	c := dialTLS(t, s, with)
+	c.send([]byte("who am I"))
+	c.want("client")
+	c.Close()
 	stranger := newCerts(t)
 	foreign := certs.client()
 	foreign.Certificates = []tls.Certificate{stranger.clientKeyPEM}
@@ -216,51 +166,6 @@ func TestMutualTLS(t *testing.T) {
 		}
 	}
 	eventually(t, "one line", func() bool { return len(log.all()) == 1 })
-}
-
-// TestTLSReload: new files are taken for new connections; broken ones are not, and are logged
-// once.
-func TestTLSReload(t *testing.T) {
-	certs := newCerts(t)
-	var log lines
-	l, err := newTLSLoader(certs.files(), log.logger())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := startTLS(t, echo, l.config(), Options{})
-	nameNow := func() string {
-		any := certs.client()
-		any.InsecureSkipVerify = true
-		c := dialTLS(t, s, any)
-		c.send([]byte("x"))
-		c.want("x")
-		return c.Conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Subject.CommonName
-	}
-	nameLater := func() string { // as if the interval were over
-		l.mu.Lock()
-		l.mu.checked = time.Time{}
-		l.mu.Unlock()
-		return nameNow()
-	}
-	if got := nameNow(); got != "localhost" {
-		t.Fatalf("the certificate is %s's, want localhost's", got)
-	}
-	if err := os.WriteFile(certs.cert, []byte("half a fi"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got := nameNow(); got != "localhost" || len(log.all()) != 0 {
-		t.Fatalf("certificate %s, log %q; the files are looked at too often", got, log.all())
-	}
-	if got := nameLater(); got != "localhost" {
-		t.Fatalf("with a broken file the certificate is %s's, want localhost's", got)
-	}
-	if got := nameLater(); got != "localhost" || len(log.all()) != 1 {
-		t.Fatalf("certificate %s, log %q; want localhost and one line", got, log.all())
-	}
-	certs.issueServer(t, "renewed")
-	if got := nameLater(); got != "renewed" {
-		t.Fatalf("after the change the certificate is %s's, want renewed", got)
-	}
 }
 
 const (

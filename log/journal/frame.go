@@ -248,23 +248,6 @@ func (fr *frameReader) markAbove(pos int64) (bool, error) {
 	return false, nil
 }
 
-// resync gives the next position behind pos at which a whole frame stands.
-func (fr *frameReader) resync(pos int64) (int64, bool) {
-	for p := pos + 1; p+minFrame <= fr.size; p++ {
-		b, err := fr.peek(p, minFrame)
-		if err != nil {
-			return 0, false
-		}
-		if n := be.Uint32(b); n < frameFixed || n > maxFrame || Kind(b[8]) > maxKind {
-			continue
-		}
-		if _, st, err := fr.frameAt(p); err == nil && st == stopNot {
-			return p, true
-		}
-	}
-	return 0, false
-}
-
 // DamageError says where a journal does not hold what was written. It is marked corrupt.
 type DamageError struct {
 	File string // base name

@@ -62,9 +62,6 @@ func FuzzOpen(f *testing.F) {
 		fs := vfs.Memory()
 		name := testDir + "/" + walName(seq)
 		writeAll(t, fs, name, raw)
-		if err := Dump(fs, testDir, &bytes.Buffer{}); err != nil {
-			t.Fatalf("dump: %v", err)
-		}
 		j, st, err := Open(fs, testDir, small)
 		if err != nil {
 			if !isCorrupt(err) && !errors.Is(err, ErrNewerFormat) {

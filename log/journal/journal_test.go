@@ -266,41 +266,6 @@ func TestConcurrentUse(t *testing.T) {
 	}
 }
 
-func TestDump(t *testing.T) {
-	fs := vfs.Memory()
-	j, _ := mustOpen(t, fs, Options{ExtendBytes: 512})
-	recs := samples(groupN(1))
-	mustAppend(t, j, recs[:2]...)
-	mustDo(t, j.Sync())
-	mustAppend(t, j, recs[2:]...)
-	mustDo(t, j.Close())
-	name := walFiles(t, fs)[0]
-
-	var out strings.Builder
-	mustDo(t, Dump(fs, testDir, &out))
-	for _, want := range []string{
-		"file 0000000000000001.wal", "checkpoint of 0 groups", "opened {BootID:5d9e}",
-		"hardstate BwAAAAAAAAAAAAAAAAAAAQ-1 {Term:3 Vote:2 Commit:1}", "mark synced up to byte",
-		"LogStart:12}",
-		" {Index:13 OldTerm:5}", " {Last:12}", "Remove:[a b]", "clean {BootID:5d9e}", "drop", " zeros\n",
-	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("dump lacks %q:\n%s", want, out.String())
-		}
-	}
-
-	b := readAll(t, fs, name)
-	at := bytes.Index(b, []byte("conf")) // inside a side entry
-	b[at] ^= 1
-	writeAll(t, fs, name, b)
-	out.Reset()
-	mustDo(t, Dump(fs, testDir, &out))
-	if s := out.String(); !strings.Contains(s, "bytes that are not a valid record") || !strings.Contains(s,
-		"trunc Bw") {
-		t.Errorf("dump of a damaged file:\n%s", s)
-	}
-}
-
 func TestFrozenBytes(t *testing.T) {
 	b := appendFrame(appendHeader(nil, 1), KindHardState, groupN(1), HardState{Term: 2, Vote: 3,
 		Commit: 4}.appendTo)

@@ -34,7 +34,6 @@ const (
 	kindBegin Kind = 33 // a checkpoint begins
 	kindGroup Kind = 34 // one group (or a part of one) inside a checkpoint
 	kindEnd   Kind = 35 // the checkpoint is whole
-	maxKind        = kindEnd
 )
 
 // Record is one fact about one group. Group is the zero value for Opened and Clean, which speak of

@@ -75,7 +75,7 @@ func pastGap(term uint64) uint64 {
 
 // noteTermFloor estimates from the other logs which terms a log may have used that was lost together with the journal.
 func (s *Store) noteTermFloor() {
-	if !s.JournalLost() || s.o.importing {
+	if !s.JournalLost() {
 		return
 	}
 	for _, l := range s.Logs() {

@@ -240,7 +240,7 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 	}
 	s.journal = j
 	j.OnFailed(func(err error) { _ = s.fail(err) })
-	o.clean, o.raiseTerms = o.state.Clean && !o.lost, o.lost && !s.o.importing
+	o.clean, o.raiseTerms = o.state.Clean && !o.lost, o.lost
 	o.sameBoot = o.state.BootID != "" && o.state.BootID == s.o.BootID
 	s.outage, s.unclean = !o.clean && !o.sameBoot, !o.clean
 	return o, nil

@@ -82,7 +82,6 @@ type Options struct {
 	KeepOutage bool
 	// KeepJournalLoss makes later opens report JournalLost too, until ClearJournalLoss is called. It needs feature level 6.
 	KeepJournalLoss bool
-	importing       bool // the logs are Kafka's, and never had a journal
 	// OnFailed is told once that the whole directory has stopped (a sync failed, ruling 6).
 	OnFailed func(error)
 	// OnRemote receives a log's committed pointer: from OpenLog, after each change and after a snapshot, which removes the

@@ -1,7 +1,9 @@
 package kraft
 
 import (
+	"archive/zip"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"path"
 	"slices"
@@ -158,10 +160,24 @@ func (d *directory) lead(s *store.Store, t *meta.Topic, n int32) *store.Log {
 	return l
 }
 
+// convertOnlyLogs replaces the files of newDirectory with a recording of an import that registered no topics.
+func (d *directory) convertOnlyLogs() {
+	recorded, err := zip.OpenReader("testdata/unregistered.zip")
+	d.check(err)
+	defer func() { d.check(recorded.Close()) }()
+
+	d.check(d.fs.RemoveAll(dataDir))
+	for _, f := range recorded.File {
+		data, err := fs.ReadFile(recorded, f.Name)
+		d.check(err)
+		d.write(f.Name, data)
+	}
+	d.check(d.fs.SyncFS(dataDir))
+}
+
 // useUnregistered converts only the logs, creates "orders" again and "later", and writes to partition 2 of one of them.
 func (d *directory) useUnregistered(written string) {
-	_, err := store.Import(options(d.fs))
-	d.check(err)
+	d.convertOnlyLogs()
 	d.serve(func(s *store.Store, c *quorum.Controller) {
 		_, err := c.Do(meta.CreateTopics{Topics: []meta.NewTopic{{Name: "orders", Partitions: 3, Replication: 1}, {Name: "later", Partitions: 3, Replication: 1}}})
 		d.check(err)
