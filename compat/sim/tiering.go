@@ -269,7 +269,7 @@ func (s *objectStore) lacksBackup(since time.Time) string {
 		}
 		last := b.controller.Image().LastBackup()
 		if last.TimeMs < since.UnixMilli() {
-			return fmt.Sprintf("the last backup is %+v: %s", last, b.parts.BackupNote())
+			return fmt.Sprintf("the last backup is %+v: %+v", last, b.parts.Problems())
 		}
 		if key := fmt.Sprintf("%s%016d-%s", backupPrefix, last.Sequence, last.Series); len(s.objects[key].data) == 0 {
 			s.w.fail("bucket", "the metadata records the backup %s, which the bucket lacks", key)

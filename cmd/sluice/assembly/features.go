@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/acked"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -35,26 +33,3 @@ func (b *Broker) Problems() []host.Problem { return append(b.parts.Problems(), b
 func (b *Broker) ServePeer(from kafkaproto.NodeID, method uint16, body []byte, reply func([]byte, error)) {
 	b.handlers.Go(func(ctx context.Context) { reply(b.Peers.ServeCall(ctx, from, method, body)) })
 }
-
-// MethodGroupOffsets is the peer method that Broker.ServeGroupOffsets handles.
-const MethodGroupOffsets = acked.MethodID
-
-// ServeGroupOffsets is ServePeer for MethodGroupOffsets.
-func (b *Broker) ServeGroupOffsets(body []byte, reply func([]byte, error)) {
-	b.ServePeer(b.Peers.Self(), MethodGroupOffsets, body, reply)
-}
-
-// RetentionNote names the groups that block acked retention on the partitions led here, or returns "".
-func (b *Broker) RetentionNote() string { return host.Find[*acked.Retention](&b.parts).Note() }
-
-// UnfinishedDeleted returns, for each topic with acked retention, the offsets that a limit removed from the
-// partitions led here before all listed groups had finished them.
-func (b *Broker) UnfinishedDeleted() map[string]int64 {
-	return host.Find[*acked.Retention](&b.parts).Lost()
-}
-
-// RegistryNote describes the problems of the schema registry, or returns "".
-func (b *Broker) RegistryNote() string { return host.Find[*changelog.Service](&b.parts).Note() }
-
-// AwaitedSchemas names the schemas that filters, lookups and indexes are waiting for, or returns "".
-func (b *Broker) AwaitedSchemas() string { return b.fields.Note() }

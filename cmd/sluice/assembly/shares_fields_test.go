@@ -48,8 +48,8 @@ func TestQueueWaitsForUnknownSchema(t *testing.T) {
 		q.ackAll(q.expect("20"), ackAccept)
 		for range 2 {
 			q.expect("")
-			if note := q.AwaitedSchemas(); !strings.Contains(note, "topic jobs has records with schema id 2") {
-				t.Errorf("the note is %q", note)
+			if p := q.problems("schema_missing"); len(p) != 1 || p[0].Topics[0] != "jobs" || !strings.Contains(p[0].Text, "schema id 2") {
+				t.Errorf("the problems are %+v", p)
 			}
 			q.restart()
 		}
@@ -57,8 +57,8 @@ func TestQueueWaitsForUnknownSchema(t *testing.T) {
 		q.register(2)
 		time.Sleep(time.Minute)
 		q.expect("30 40")
-		if note := q.AwaitedSchemas(); note != "" {
-			t.Errorf("the note is still %q", note)
+		if p := q.problems("schema_missing"); len(p) > 0 {
+			t.Errorf("the problems are still %+v", p)
 		}
 	}, "share.filter=field('$') > 10")
 }

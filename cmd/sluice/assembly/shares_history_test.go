@@ -212,8 +212,8 @@ func TestCommittedOffsetDeletesNothingWrittenAfterALoss(t *testing.T) {
 			commit := q.commitAudit
 			expectLogStart := func(want kafkaproto.Offset, blocked bool) {
 				q.Helper()
-				if time.Sleep(11 * time.Second); q.jobs().LogStart() != want || blocked != (q.RetentionNote() != "") {
-					q.Fatalf("committed epoch %d: log start %d, want %d; note %q", epoch, q.jobs().LogStart(), want, q.RetentionNote())
+				if time.Sleep(11 * time.Second); q.jobs().LogStart() != want || blocked != (len(q.problems("retention_blocked")) > 0) {
+					q.Fatalf("committed epoch %d: log start %d, want %d; problems %+v", epoch, q.jobs().LogStart(), want, q.Problems())
 				}
 			}
 			q.set(meta.ResourceTopic, "jobs", "retention.policy=acked", "retention.acked.groups=audit")

@@ -71,8 +71,8 @@ func TestAckedRetentionKeepsARecordUntilItsCopyIsWritten(t *testing.T) {
 		q.set(meta.ResourceTopic, "dlq.jobs", "max.message.bytes=10000000")
 		q.expectStart(2)
 		q.expectLetters("5 jobs 0 1 workers 1 Offset rejected by client.", "2097152 jobs 0 0 workers 1 Offset rejected by client.")
-		if time.Sleep(time.Minute); q.jobs().LogStart() != 2 || q.UnfinishedDeleted()["jobs"] != 0 || q.API.Shares.Stats()[0].Expired != 0 {
-			q.Errorf("log start %d, deleted unfinished: %v, %+v", q.jobs().LogStart(), q.UnfinishedDeleted(), q.API.Shares.Stats())
+		if time.Sleep(time.Minute); q.jobs().LogStart() != 2 || q.unfinishedDeleted()["jobs"] != 0 || q.API.Shares.Stats()[0].Expired != 0 {
+			q.Errorf("log start %d, deleted unfinished: %v, %+v", q.jobs().LogStart(), q.unfinishedDeleted(), q.API.Shares.Stats())
 		}
 	}, withCopies...)
 }
@@ -130,8 +130,8 @@ func TestRetentionLimitCountsRecordsOfAGroupThatNeverStarted(t *testing.T) {
 	runQueue(t, func(q *queue) {
 		q.retainUntilAcked("retention.ms=60000")
 		q.produce(strings.Repeat("a ", 7))
-		if time.Sleep(6 * time.Minute); q.UnfinishedDeleted()["jobs"] != 7 {
-			q.Errorf("deleted unfinished: %v", q.UnfinishedDeleted())
+		if time.Sleep(6 * time.Minute); q.unfinishedDeleted()["jobs"] != 7 {
+			q.Errorf("deleted unfinished: %v", q.unfinishedDeleted())
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/acked"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -260,4 +263,14 @@ func (q *queue) seek(offset int64) {
 	}}
 	resp := resultOf(func(done func(*kmsg.AlterShareGroupOffsetsResponse)) { q.API.Shares.AlterOffsets(req, nil, done) })
 	q.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+}
+
+// problems returns the broker's problems of one kind.
+func (q *queue) problems(kind string) []host.Problem {
+	return slices.DeleteFunc(q.Problems(), func(p host.Problem) bool { return p.Kind != kind })
+}
+
+// unfinishedDeleted counts by topic the records that a limit removed before all listed groups had finished them.
+func (q *queue) unfinishedDeleted() map[string]int64 {
+	return host.Find[*acked.Retention](&q.parts).Lost()
 }

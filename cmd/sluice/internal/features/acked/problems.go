@@ -12,7 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// maxNamed is the number of causes that Note names.
+// maxNamed is the number of causes that the log names.
 const maxNamed = 5
 
 // blockage is one reason why nothing is deleted from a partition.
@@ -22,9 +22,9 @@ type blockage struct {
 }
 
 func (r *Retention) publish(blocked []blockage) {
-	before := r.Note()
+	before := r.causes()
 	r.blocked.Store(&blocked)
-	if note := r.Note(); note != "" && note != before {
+	if note := r.causes(); note != "" && note != before {
 		r.log.Warn("acked retention is blocked; sluice cluster health has the remedy", "cause", note)
 	}
 }
@@ -38,11 +38,8 @@ func (r *Retention) warnOfConsumerGroups(current *round) {
 	}
 }
 
-// Note names the groups that blocked deletion in the last round, or returns "". It is public, so it names no author.
-func (r *Retention) Note() string {
-	if r == nil {
-		return ""
-	}
+// causes names the groups that blocked deletion in the last round, or returns "".
+func (r *Retention) causes() string {
 	var notes []string
 	for _, b := range *r.blocked.Load() {
 		text := fmt.Sprintf("group %.200q blocks deletion from topic %s: %s", b.group, b.partition.Topic, b.reason)

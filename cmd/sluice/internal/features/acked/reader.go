@@ -16,15 +16,12 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
-// MethodID identifies methodOffsets.
-const MethodID uint16 = 0x410
-
 // offsetFetchVersion names topics by id, so offsets of a deleted topic never count for its successor.
 const offsetFetchVersion = 10
 
 // methodOffsets reads the committed offsets of one group, without their metadata strings and as with history.ProofTag.
 var methodOffsets = host.Method[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchResponse]{
-	ID: MethodID, Request: bodyOf(kmsg.NewPtrOffsetFetchRequest), Response: bodyOf(kmsg.NewPtrOffsetFetchResponse), Timeout: 5 * time.Second,
+	ID: 0x410, Request: bodyOf(kmsg.NewPtrOffsetFetchRequest), Response: bodyOf(kmsg.NewPtrOffsetFetchResponse), Timeout: 5 * time.Second,
 }
 
 func bodyOf[M interface {

@@ -114,20 +114,6 @@ func (s *Service) Start() {
 // StopSeeding returns once the service no longer writes to any log. Call it before a restored partition is opened.
 func (s *Service) StopSeeding() { s.seeder.halt(func() { s.seeder.stopped = true }) }
 
-// Note describes a restore that is running, or why backups fail on this node. Otherwise, or for a nil Service, it returns "".
-func (s *Service) Note() string {
-	if s == nil {
-		return ""
-	}
-	if img := s.o.Controller.Image(); img.Restoring() {
-		return "a restore from object storage is running; sluice cluster restore shows its progress"
-	}
-	if failure, _ := s.Failure(); failure != "" {
-		return "the last backup failed: " + failure
-	}
-	return ""
-}
-
 // Failure returns the error of the last backup, or "", and since when backups fail by the monotonic clock.
 func (s *Service) Failure() (text string, since time.Duration) {
 	f := cmp.Or(s.failure.Load(), new(failure))

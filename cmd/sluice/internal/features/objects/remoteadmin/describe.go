@@ -3,7 +3,6 @@ package remoteadmin
 import (
 	"cmp"
 	"context"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -134,13 +133,4 @@ func tierOf(p tiering.Status) remotestorage.Tier {
 		t.State = "paused"
 	}
 	return t
-}
-
-// Note joins the broker's problems, or returns "".
-func (s *Service) Note() string {
-	var texts []string
-	for _, p := range s.Check().Problems {
-		texts = append(texts, p.Text)
-	}
-	return strings.Join(texts, "; ")
 }

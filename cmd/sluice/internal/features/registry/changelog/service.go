@@ -105,14 +105,6 @@ func (s *Service) Problems() []host.Problem {
 	return all
 }
 
-// Note is Problems as one text, or "".
-func (s *Service) Note() string {
-	if s == nil {
-		return ""
-	}
-	return strings.Join(textsOf(s.Problems()), "; ")
-}
-
 // Findings returns the problems of the registry that every broker can see in an image.
 func Findings(img *meta.Image, settings *config.Resolver, parsed *catalog.Catalog) []string {
 	return textsOf(problemsOf(img, settings, parsed))
