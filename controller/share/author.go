@@ -26,13 +26,12 @@ type authorStop interface {
 }
 
 // checkAuthor fails if the author of the group's dead-letter settings may not write the letters of this partition.
-func (p *partition) checkAuthor(image *meta.Image, copies bool) (err error) {
-	o, author := &p.s.o, image.DeadLetterAuthor(p.key.Group)
-	if o.CheckDeadLetters != nil {
-		err = o.CheckDeadLetters(image, p.key.Group, p.topic)
-	} else if o.MayCopy != nil && copies && author != nil && !o.MayCopy(*author, p.topic) {
-		err = fmt.Errorf("%q lacks Read permission on topic %s", author.Principal, p.topic)
+func (p *partition) checkAuthor(image *meta.Image) error {
+	if p.s.o.CheckDeadLetters == nil {
+		return nil
 	}
+
+	err := p.s.o.CheckDeadLetters(image, p.key.Group, p.topic)
 	if stop, ok := errors.AsType[authorStop](err); ok && stop.LacksRead() {
 		return fmt.Errorf("%w (%w)", err, errCopyDenied)
 	} else if err != nil {

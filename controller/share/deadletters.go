@@ -117,7 +117,7 @@ func (p *partition) sendLetters(n int) error {
 		p.endRound(source.Letters{Covered: n}, nil)
 		return nil
 	}
-	if err := p.checkAuthor(image, settings.DeadLetterCopy); err != nil {
+	if err := p.checkAuthor(image); err != nil {
 		return err
 	}
 	topic, err := p.letterTopic(settings.DeadLetterTopic)

@@ -46,8 +46,6 @@ type Options struct {
 	Image  func() *meta.Image
 	// CheckDeadLetters fails if the author of a group's dead-letter settings may not write the letters of a topic.
 	CheckDeadLetters func(image *meta.Image, group, topic string) error
-	// MayCopy reports whether that author may copy the records of a topic. It applies if CheckDeadLetters is nil. Nil allows all.
-	MayCopy func(author meta.Author, topic string) bool
 	// MayFilter reports whether the author of a group's filter may skip the records of a topic. Nil allows all.
 	MayFilter func(image *meta.Image, group, topic string) bool
 	// OnLetterTopic is called after the automatic creation of a dead-letter topic. It may be nil.

@@ -1,7 +1,6 @@
 package phases
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -54,15 +53,6 @@ func (r *InitProducerIDRequest) ResponseKind() kmsg.Response {
 	resp := NewInitProducerIDResponse()
 	resp.version = r.version
 	return resp
-}
-
-// RequestWith sends the request and gives its answer.
-func (r *InitProducerIDRequest) RequestWith(ctx context.Context, to kmsg.Requestor) (*InitProducerIDResponse, error) {
-	resp, err := to.Request(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return resp.(*InitProducerIDResponse), nil
 }
 
 // AppendTo encodes the request. Like kmsg, it returns nil if the transactional id is too long.

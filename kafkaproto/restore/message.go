@@ -10,9 +10,6 @@ import (
 // Key is the API key of RestoreCluster.
 const Key int16 = 15003
 
-// TimeoutMillis is how long a broker of release 0.3 works on one request. Later ones set no deadline while the store responds.
-const TimeoutMillis = 300_000
-
 // Action selects what a request does.
 type Action string
 

@@ -33,7 +33,6 @@ type Request struct {
 	charged  int64                              // see CountBytes
 	unsent   *memory.Hold                       // covers the response
 	payer    memory.Owner                       // see ChargeTo
-	slots    atomic.Pointer[chan struct{}]      // see TakeSlot
 	turn     atomic.Pointer[memory.Reservation] // see TakeTurn
 
 	// Guarded by Conn.mu until a flusher has taken the request off the queue; then the flusher's.

@@ -71,39 +71,11 @@ func (r *Request) TakeTurn(slots *memory.Share) error {
 	return nil
 }
 
-// TakeSlot waits for room in a semaphore, for at most Options.StallTimeout. A handler calls it at most once, from
-// Serve. The slot is returned with the reply, or by LeaveSlot.
-//
-// Deprecated: Use TakeTurn, which shares the slots between clients.
-func (r *Request) TakeSlot(slots chan struct{}) error {
-	select {
-	case slots <- struct{}{}:
-	default:
-		c := r.Conn
-		c.flushOwed()
-		timeout := time.NewTimer(c.srv.opt.StallTimeout)
-		defer timeout.Stop()
-		select {
-		case slots <- struct{}{}:
-			c.in.since = time.Now() // the wait does not count as the client's idle time
-		case <-timeout.C:
-			return errNoSlot
-		case <-c.gone:
-			return errStopped
-		}
-	}
-	r.slots.Store(&slots)
-	return nil
-}
-
-// LeaveSlot returns the slot of TakeTurn or TakeSlot, if the request still has it.
+// LeaveSlot returns the slot of TakeTurn, if the request still has it.
 func (r *Request) LeaveSlot() {
 	if r.turn.Load() != nil {
 		if turn := r.turn.Swap(nil); turn != nil {
 			turn.Release()
 		}
-	}
-	if slots := r.slots.Swap(nil); slots != nil {
-		<-*slots
 	}
 }

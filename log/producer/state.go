@@ -18,8 +18,6 @@ const Retained = 5
 // Defaults of Options.
 const (
 	DefaultExpirationMs = 24 * 60 * 60 * 1000
-	// Deprecated: DefaultMaxProducers has no effect. See Options.MaxProducers for the default.
-	DefaultMaxProducers = 50_000
 
 	defaultProducerLimit = 1_000_000
 )

@@ -98,15 +98,6 @@ func (r *Reader) Attach(list *segments.List, p bucket.Partition, to bucket.Point
 	}
 }
 
-// Manifest is GetManifest from the Reader's store. The caller owns the result.
-func (r *Reader) Manifest(ctx context.Context, p bucket.Partition, to bucket.Pointer) (*bucket.Manifest, error) {
-	m, err := GetManifest(ctx, r.loader.Store, p, to)
-	if err == nil {
-		r.health.keepListed(m)
-	}
-	return m, err
-}
-
 // CachedManifest returns the manifest of a pointer if reads have left it in the cache, or nil.
 func (r *Reader) CachedManifest(p bucket.Partition, to bucket.Pointer) *bucket.Manifest {
 	c := r.loader.peek((&pointed{partition: p, to: to}).key())

@@ -102,8 +102,8 @@ type Target struct {
 	Start  kafkaproto.Offset
 	// Rest names the directory that receives the other records of the source. If it is empty, the store draws a name.
 	Rest string
-	// Append is the bytes of batches to add at End, in the same atomic step. A string keeps Target comparable.
-	Append string
+	// Append is the bytes of batches to add at End, in the same atomic step.
+	Append []byte
 	// Remote is the pointer to continue with. If it is Tiered, the log starts at LogStart, and the objects hold the
 	// records before the local ones. Epochs is then empty, or a leader-epoch-checkpoint of the whole log.
 	Remote   bucket.Pointer

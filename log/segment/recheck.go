@@ -36,8 +36,7 @@ func (r *Range) Replaced() bool {
 	if r.from == nil {
 		return false
 	}
-	log, ok := r.from.owner.(interface{ Holds(*Segment) bool })
-	return ok && !log.Holds(r.from)
+	return r.from.owner != nil && !r.from.owner.Holds(r.from)
 }
 
 // Recheck is for a reader that has found something implausible in the range, which a truncation can also cause. It reads

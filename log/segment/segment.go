@@ -68,8 +68,8 @@ type Options struct {
 	Tails         *tail.Pool // memory for AppendBuffered; nil means none
 	// CollectHeaders keeps the headers of appended batches until TakeHeaders.
 	CollectHeaders bool
-	// Owner, if set, is notified when a Range that ReadRange has returned turns out to be unreadable or corrupt.
-	Owner interface{ Unreadable(error) }
+	// Owner may be nil.
+	Owner Owner
 
 	block int64 // for tests: blockSize
 }
@@ -85,7 +85,7 @@ type Segment struct {
 	block    int64
 	maxIndex int
 
-	owner interface{ Unreadable(error) }
+	owner Owner
 
 	// What readers see. end holds the next offset relative to the base and the size, published in
 	// one word after the bytes are written, so that a reader never sees one without the other.

@@ -7,6 +7,14 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
+// Owner is the log that a segment belongs to.
+type Owner interface {
+	// Unreadable is called when a Range that ReadRange has returned turns out to be unreadable or corrupt.
+	Unreadable(error)
+	// Holds reports whether the segment is still part of the log.
+	Holds(*Segment) bool
+}
+
 // readFile reads the file of a range. The reader may be far from the log, as a connection's writer is, so the range
 // itself reports unreadable bytes. Those of a segment that has left the log no longer matter to it.
 func (r *Range) readFile(p []byte, pos int64) (int, error) {

@@ -106,7 +106,7 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 			return keep, false, fmt.Errorf("the records of %s begin at %d, and its objects end at %d", to.TP, keep.Start, to.Remote.End)
 		}
 	}
-	intact = own && l != nil && l.tp == to.TP && c.Problem == "" && l.StartOffset() == keep.logStart && c.End == keep.End && to.Append == "" &&
+	intact = own && l != nil && l.tp == to.TP && c.Problem == "" && l.StartOffset() == keep.logStart && c.End == keep.End && len(to.Append) == 0 &&
 		l.LocalStart() == keep.Start && c.Remote == to.Remote
 	return keep, intact, nil
 }
@@ -270,7 +270,7 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 			return err
 		}
 	}
-	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), []byte(to.Append))
+	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), to.Append)
 }
 
 // removeDerived removes the files that describe the segments or the earlier replica, and stores a new log start.

@@ -175,11 +175,6 @@ func errDiskFull() error {
 	return kafkaproto.Faultf(kerr.KafkaStorageError, "the disk is nearly full: only the reserve is left")
 }
 
-// UseReserve runs write.
-//
-// Deprecated: records from a leader may always use half of the reserve.
-func (l *Log) UseReserve(write func()) { write() }
-
 // overdrawn returns how much of the reserve is used, as far as that is known.
 func (s *space) overdrawn() int64 {
 	if allowance := s.allowance.Load(); allowance != nil {

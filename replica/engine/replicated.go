@@ -128,7 +128,7 @@ func (e *Engine) newReplicated(p *Partition, s *Spec) (*replicated, error) {
 	if err := p.log.StartReplica(s.firstConf(p.log, r.self)); err != nil {
 		return nil, err
 	}
-	g, err := group.New(group.Config{Log: p.log, Self: r.self, Logger: e.retryLog, Prompt: s.Managed, LazyCommit: e.lazyCommit, Disk: r})
+	g, err := group.New(group.Config{Log: p.log, Self: r.self, Logger: e.retryLog, Prompt: s.Managed, LazyCommit: e.lazyCommit, LacksSpace: r.lacksSpace})
 	if err != nil {
 		return nil, err
 	}

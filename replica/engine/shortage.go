@@ -44,8 +44,8 @@ func (p *Partition) evicts() bool {
 	return c.Tiering.Enabled && !c.Compact && !c.Internal
 }
 
-// LacksSpace reports whether this replica may be unable to catch up until it deletes records.
-func (r *replicated) LacksSpace() bool { return r.shortage.snapshotFailed || r.e.Full() }
+// lacksSpace reports whether this replica may be unable to catch up until it deletes records.
+func (r *replicated) lacksSpace() bool { return r.shortage.snapshotFailed || r.e.Full() }
 
 // resignIfStarved gives up the leadership, and with it the uncommitted records, if they have not moved for starvedTicks.
 func (r *replicated) resignIfStarved() {

@@ -22,7 +22,7 @@ const abstainTicks = 200
 
 // fullDisk is what a group needs to get past a full disk.
 type fullDisk struct {
-	disk                          interface{ LacksSpace() bool }
+	lacksSpace                    func() bool
 	electionTicks, heartbeatTicks int
 
 	blockedIn uint64 // the term in which the first blocked write failed
@@ -32,7 +32,7 @@ type fullDisk struct {
 // makeRoom deletes what the leader's log no longer has (P7).
 func (g *Group) makeRoom(m *pb.Message) {
 	if m.Index > math.MaxInt64 || kafkaproto.Offset(m.Index) <= g.log.StartOffset() ||
-		g.blockEr == nil && (g.full.disk == nil || !g.full.disk.LacksSpace()) {
+		g.blockEr == nil && (g.full.lacksSpace == nil || !g.full.lacksSpace()) {
 		return
 	}
 	if st := g.rn.BasicStatus(); st.Lead == m.From && st.Term == m.Term {

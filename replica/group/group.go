@@ -36,8 +36,8 @@ type Config struct {
 	Prompt bool
 	// LazyCommit extends that wait from the next tick to the next heartbeat, for followers that serve no consumers.
 	LazyCommit bool
-	// Disk reports whether the replica needs disk space although no write is blocked (P7). It may be nil.
-	Disk interface{ LacksSpace() bool }
+	// LacksSpace reports whether the replica needs disk space although no write is blocked (P7). It may be nil.
+	LacksSpace func() bool
 }
 
 // Outgoing is a message to another replica.
@@ -151,7 +151,7 @@ func New(c Config) (*Group, error) {
 		confIndex: st.ConfIndex(), exclusion: exclusion{essentialFrom: st.ConfIndex()},
 	}
 	g.out = Output{Truncated: -1}
-	g.full = fullDisk{disk: c.Disk, electionTicks: orElse(c.ElectionTicks, 10), heartbeatTicks: orElse(c.HeartbeatTicks, 3)}
+	g.full = fullDisk{lacksSpace: c.LacksSpace, electionTicks: orElse(c.ElectionTicks, 10), heartbeatTicks: orElse(c.HeartbeatTicks, 3)}
 	g.tail, _ = st.LastIndex() // it never fails
 	if g.rn, err = g.newRawNode(); err != nil {
 		return nil, fmt.Errorf("create the Raft group of %s: %w", c.Log.TP(), err)
@@ -190,9 +190,6 @@ func (g *Group) Conf() pb.ConfState { return g.conf }
 // ConfDurable tells whether a restart here finds Conf, or a later one. Until then the members of the
 // configuration before may be needed for it, and must not be taken away.
 func (g *Group) ConfDurable() bool { return g.confAt <= g.durable }
-
-// Self is the own replica id.
-func (g *Group) Self() uint64 { return g.self }
 
 // Tail is the index of the last entry here. Unlike what the log has written it counts what is Blocked.
 func (g *Group) Tail() uint64 { return g.tail }

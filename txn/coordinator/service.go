@@ -51,11 +51,10 @@ type Options struct {
 // For each partition of StateTopic that this broker leads it waits for decided transactions (T1) and sees to
 // their markers until all are written, however often that takes.
 type Service struct {
-	o        Options
-	log      *slog.Logger
-	rt       coord.Runner[input, any]
-	counters *coord.Counters
-	home     *coord.Home
+	o    Options
+	log  *slog.Logger
+	rt   coord.Runner[input, any]
+	home *coord.Home
 
 	foundTwoPhase atomic.Bool
 	ledger        usage.Ledger
@@ -87,7 +86,7 @@ func New(o Options) *Service {
 			return m
 		},
 	})
-	s.rt, s.counters = rt, &rt.Counters
+	s.rt = rt
 	s.home = coord.NewHome(coord.HomeOptions{
 		Topic: StateTopic, Partitions: o.Partitions, Ensure: o.EnsureTopic, Inline: o.Workers == 0, Logger: s.log,
 	})
@@ -148,9 +147,6 @@ func (s *Service) Ready(done func(error)) { s.home.Ready(done) }
 // FoundTwoPhase reports whether a shard loaded since the start held a transactional id that uses two-phase commit.
 // Its producer must be able to recover even if Config.TwoPhase is now off.
 func (s *Service) FoundTwoPhase() bool { return s.foundTwoPhase.Load() }
-
-// Counters are the runtime's counters: loads, appends, drops.
-func (s *Service) Counters() *coord.Counters { return s.counters }
 
 // attend waits for decided transactions of a shard, again and again.
 func (s *Service) attend(partition int32, term uint64, wait time.Duration) {

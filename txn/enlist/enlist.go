@@ -22,11 +22,6 @@ const (
 	// callVersion is the version of that request between brokers.
 	callVersion = 5
 
-	// Patience is Kafka's add.partitions.to.txn.retry.backoff.max.ms.
-	//
-	// Deprecated: No wait uses it, because it is too short for distant brokers.
-	Patience = 100 * time.Millisecond
-
 	// holdFor is how long the coordinator holds a request while the previous transaction is being ended. That takes two
 	// round trips. It need not follow a longer one: the caller repeats the request until its own timeout.
 	holdFor = 500 * time.Millisecond

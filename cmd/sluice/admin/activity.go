@@ -19,11 +19,6 @@ var methodActivity = host.Method[activity.Query, activity.Report]{
 	ID: activity.Method, Request: host.JSON[activity.Query](), Response: host.JSON[activity.Report](), Timeout: time.Second,
 }
 
-// Activity handles activity.Method.
-func (s *Server) Activity(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
-	return s.servePeer(ctx, from, methodActivity.ID, body)
-}
-
 // Activity implements console.Host.
 func (h consoleHost) Activity(ctx context.Context, q activity.Query) activity.Report {
 	return h.s.ClusterActivity(ctx, q)

@@ -37,12 +37,8 @@ type Source struct {
 	Replication *Replication
 	// Peers gives what goes between this broker and the others; nil on a broker that is alone.
 	Peers func() []transport.PeerStats
-	// Call, if set, carries the requests to other brokers in place of Broker.Cluster.
-	Call func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
 	// Connect returns a client that acts as an authenticated caller on every broker.
 	Connect func(delegate.Caller) (*service.Client, error)
-	// UnfinishedDeleted, if set, counts by topic the records that a limit removed under acked retention, in place of Broker.Features.
-	UnfinishedDeleted func() map[string]int64
 }
 
 // scraped is what the registry knows: which families a scrape gives follows from the broker's state
@@ -89,7 +85,6 @@ func newCollector(src Source) *collector {
 	if c.cluster == nil { // This group starts no goroutine.
 		c.cluster = host.NewPeers(&host.Network{Self: src.Broker.NodeID, Clock: clock.System}, task.NewGroup(clock.System, nil))
 	}
-	c.cluster = c.cluster.Through(src.Call)
 	return c
 }
 
@@ -118,7 +113,7 @@ func (c *collector) collect(s *sink) {
 	c.collectRequests(s)
 	c.collectProduceWaits(s)
 	c.collectShares(s)
-	c.collectFeatures(s)
+	c.Broker.Features.Collect(s.set)
 	c.collectQuotas(s)
 	c.collectLogins(s)
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWithin)
@@ -129,20 +124,6 @@ func (c *collector) collect(s *sink) {
 	if p, ok := receive(ctx, prepared); ok {
 		c.collectPrepared(s, p)
 	}
-}
-
-func (c *collector) collectFeatures(s *sink) {
-	const unfinished = "sluice_acked_retention_unfinished_deleted_total"
-	if c.UnfinishedDeleted != nil {
-		for topic, n := range c.UnfinishedDeleted() {
-			s.set(unfinished, float64(n), topic)
-		}
-	}
-	c.Broker.Features.Collect(func(name string, value float64, labels ...string) {
-		if name != unfinished || c.UnfinishedDeleted == nil {
-			s.set(name, value, labels...)
-		}
-	})
 }
 
 // receive waits for a value until ctx ends. A buffered value is returned even if ctx has already ended, so that a

@@ -96,18 +96,6 @@ func (c *collector) askLeaders(groups []group.GroupStats) remote {
 	return all
 }
 
-// Unread answers MethodUnread.
-func (s *Server) Unread(from kafkaproto.NodeID, body []byte) ([]byte, error) {
-	return s.servePeer(context.Background(), from, MethodUnread, body)
-}
-
-func (s *Server) servePeer(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
-	if c := s.source.Load(); c != nil {
-		return c.cluster.ServeCall(ctx, from, method, body)
-	}
-	return nil, host.ErrNotRunning
-}
-
 func (c *collector) serveUnread(_ context.Context, from kafkaproto.NodeID, list []asked) ([]told, error) {
 	if len(list) > askedMost {
 		return nil, kafkaproto.Corruptf("%d offset queries, more than %d", len(list), askedMost)

@@ -181,8 +181,3 @@ func (r *Request) checkViewOffsets(name string) error {
 	}
 	return nil
 }
-
-// MayCopyRecords reports whether an author can read a topic.
-func (b *Broker) MayCopyRecords(author meta.Author, topic string) bool {
-	return b.Authorizer.MayCopy(b.Controller.Image(), author, topic)
-}

@@ -17,7 +17,7 @@ func memberRule[Q kmsg.Request](groupOf func(Q) string) accessRule {
 	return func(r *Request) kmsg.Response {
 		resp := check(r)
 		if resp == nil {
-			r.ensureHooks().recheck = check
+			r.hooks.recheck = check
 		}
 		return resp
 	}

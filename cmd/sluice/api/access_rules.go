@@ -194,8 +194,7 @@ func (r *Request) rejection(err error) kmsg.Response {
 
 // amend arranges for change to see the response before it is encoded. Later amendments run first.
 func amend[R kmsg.Response](r *Request, change func(R)) {
-	hooks := r.ensureHooks()
-	hooks.amendments = append(hooks.amendments, func(resp kmsg.Response) { change(resp.(R)) })
+	r.hooks.amendments = append(r.hooks.amendments, func(resp kmsg.Response) { change(resp.(R)) })
 }
 
 // responseHooks is the work that authorization and auditing leave for Request.Respond.
@@ -204,17 +203,7 @@ type responseHooks struct {
 	amendments []func(kmsg.Response)
 }
 
-func (r *Request) ensureHooks() *responseHooks {
-	if r.hooks == nil {
-		r.hooks = new(responseHooks)
-	}
-	return r.hooks
-}
-
 func (r *Request) applyHooks(resp kmsg.Response) kmsg.Response {
-	if r.hooks == nil {
-		return resp
-	}
 	if r.hooks.recheck != nil {
 		resp = cmp.Or(r.hooks.recheck(r), resp)
 	}

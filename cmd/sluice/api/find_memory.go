@@ -91,16 +91,6 @@ func readPeerResponse(ctx context.Context, r io.Reader) (*records.Response, erro
 	return resp, resp.ReadFrom(raw)
 }
 
-// FindHere is StreamFound with the response in memory.
-func (b *Broker) FindHere(ctx context.Context, body []byte) ([]byte, error) {
-	r, err := b.StreamFound(ctx, body)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	return io.ReadAll(r)
-}
-
 // StreamFound serves MethodFind from the partitions that this broker leads. The caller must close the result.
 func (b *Broker) StreamFound(ctx context.Context, body []byte) (io.ReadCloser, error) {
 	var req records.Request

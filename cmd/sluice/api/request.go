@@ -28,9 +28,9 @@ type Request struct {
 
 	broker      *Broker
 	row         *Row
-	hooks       *responseHooks // nil without hooks; a pointer keeps Request comparable
-	metering    *metering      // nil without quotas
-	owner       *audit.Actor   // set, without a connection, for a change that a mirror makes
+	hooks       responseHooks
+	metering    *metering    // nil without quotas
+	owner       *audit.Actor // set, without a connection, for a change that a mirror makes
 	flexible    bool
 	tagged      bool  // the body has tagged fields, which point into the frame
 	loggingIn   bool  // when it arrived; the reader may begin another login before a postponed request starts

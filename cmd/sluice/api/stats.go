@@ -11,8 +11,11 @@ import (
 	"github.com/sluicelog/sluice/log/view"
 )
 
-// numKeys bounds the API keys that the table may hold: Kafka's, and behind them ours.
-const numKeys = 96
+// The table may hold numKeys of Kafka's APIs, and after them numExtensions of ours.
+const (
+	numKeys       = 96
+	numExtensions = 5
+)
 
 // slot is where an API is counted.
 func slot(key int16) int {
@@ -41,33 +44,27 @@ var LatencyBounds = [...]time.Duration{
 
 // TopicStats counts one topic's traffic, by the names of Kafka's BrokerTopicMetrics.
 type TopicStats struct {
-	BytesIn, BytesOut, MessagesIn        atomic.Int64
-	ProduceRequests, FetchRequests       atomic.Int64
-	FailedProduces, FailedFetches        atomic.Int64
-	DuplicateBatches, RewrittenByRequest atomic.Int64
-	View                                 view.Stats // of a view
+	BytesIn, BytesOut, MessagesIn  atomic.Int64
+	ProduceRequests, FetchRequests atomic.Int64
+	FailedProduces, FailedFetches  atomic.Int64
+	DuplicateBatches               atomic.Int64
+	View                           view.Stats // of a view
 
 	oneWay atomic.Bool // has had a batch with acks=0
 }
 
 // Stats is what the handlers count; the admin surface reads it.
 type Stats struct {
-	ByAPI [numKeys + 1]APIStats
+	byAPI [numKeys + numExtensions]APIStats
 	// All sums the topics, those deleted since included.
 	All TopicStats
-
-	// extensions continues ByAPI, whose length is part of the released API.
-	extensions [4]APIStats
 
 	produceWaits produceWaits
 }
 
 // API gives the counters of one API key.
 func (s *Stats) API(key int16) *APIStats {
-	if i := slot(key); i >= len(s.ByAPI) {
-		return &s.extensions[i-len(s.ByAPI)]
-	}
-	return &s.ByAPI[slot(key)]
+	return &s.byAPI[slot(key)]
 }
 
 func (s *Stats) answered(r *Request, size int) {

@@ -85,10 +85,6 @@ type Cluster struct {
 	Attach func(*member.Member)
 	// Bootstrap serves requests for the controller until the controller is open. It may be nil.
 	Bootstrap *quorum.Founding
-	// Calls are additional peer methods that the caller serves.
-	Calls map[uint16]member.Call
-	// Streams are additional peer streams that the caller serves.
-	Streams map[uint16]member.Stream
 	// OnChange is called when a broker goes up or down, or a known leader changes. It may be nil.
 	OnChange func()
 	// Ended reports whether a peer's process is known to have ended. It may be nil.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"sync/atomic"
 
@@ -97,7 +96,6 @@ func (c *peers) newMember() error {
 		Calls: c.calls(), Streams: c.streams(), Router: c.b.Peers, OnExit: o.OnFailed, OnChange: c.OnChange,
 		OnClocks: c.clocks.compare,
 	}
-	maps.Copy(mo.Streams, c.Streams)
 	if o.Simulation == nil {
 		mo.FS = o.FS // enables the disk probe
 	}
@@ -170,7 +168,6 @@ func (c *peers) calls() map[uint16]member.Call {
 			return nil, host.ErrNotRunning
 		}
 	}
-	maps.Copy(calls, c.Calls)
 	return calls
 }
 

@@ -122,7 +122,7 @@ func (e *env) serve(b broker) error {
 	log, endStatus := e.startStatus(b)
 	n, err := node.Start(e.ctx, node.Options{
 		Static: static, Warnings: b.warnings, Dir: b.dir, Logger: log, Version: version(), Machine: e.surroundings.Machine,
-		WrapFS: b.wrapFS(wrapFS), RereadWithDir: b.reread,
+		WrapFS: b.wrapFS(wrapFS), Reread: b.reread,
 		OnFailed: func(err error) {
 			select {
 			case failed <- err:

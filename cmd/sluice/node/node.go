@@ -44,10 +44,9 @@ type Options struct {
 	// OnFailed is told when the data directory can take no more writes: the process must end. That includes a path of
 	// Dir or sluice.wal.dir that has come to lead to another directory.
 	OnFailed func(error)
-	// Reread, if set, reads Static from its sources again, so that health can report a change with which a restart would fail.
-	Reread func() (*config.Static, error)
-	// RereadWithDir replaces Reread if the sources also decide Dir.
-	RereadWithDir func() (static *config.Static, dir string, err error)
+	// Reread, if set, reads Static and Dir from their sources again, so that health can report a change with which a restart
+	// would fail.
+	Reread func() (static *config.Static, dir string, err error)
 	// WrapFS, if set, wraps the file system of the data directory, for example to inject faults.
 	WrapFS func(vfs.FS) vfs.FS
 	// Machine lets a test replace the broker's other surroundings.

@@ -156,11 +156,8 @@ func (r *rehearsal) try(ctx context.Context) []host.Problem {
 func (r *rehearsal) read() (settings *config.Resolver, objections []string) {
 	o, static, dir := &r.n.o, r.n.o.Static, ""
 	var err error
-	if o.RereadWithDir != nil {
-		static, dir, err = o.RereadWithDir()
-	} else if o.Reread != nil {
-		static, err = o.Reread()
-		dir = o.Dir
+	if o.Reread != nil {
+		static, dir, err = o.Reread()
 	}
 	if err != nil {
 		return nil, strings.Split(err.Error(), "\n")

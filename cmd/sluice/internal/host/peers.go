@@ -35,14 +35,10 @@ type Network struct {
 	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 }
 
-// Carrier takes a raw call to another broker.
-type Carrier func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
-
 // Peers sends requests to any broker of the cluster, including this one, and serves theirs.
 type Peers struct {
 	*routes
 	owner *task.Group
-	carry Carrier // see Through
 }
 
 type routes struct {
@@ -57,10 +53,7 @@ func NewPeers(net *Network, owner *task.Group) *Peers {
 }
 
 // OwnedBy returns the same Peers, but the handlers that are added through the result end when owner is closed.
-func (p *Peers) OwnedBy(owner *task.Group) *Peers { return &Peers{p.routes, owner, p.carry} }
-
-// Through returns the same Peers, but carry, unless it is nil, takes the result's calls to other brokers.
-func (p *Peers) Through(carry Carrier) *Peers { return &Peers{p.routes, p.owner, carry} }
+func (p *Peers) OwnedBy(owner *task.Group) *Peers { return &Peers{routes: p.routes, owner: owner} }
 
 // Self is this broker.
 func (p *Peers) Self() kafkaproto.NodeID { return p.net.Self }
@@ -119,8 +112,6 @@ func (p *Peers) Call(ctx context.Context, to kafkaproto.NodeID, method uint16, b
 	switch {
 	case to == p.Self():
 		return p.ServeCall(ctx, to, method, body)
-	case p.carry != nil:
-		return p.carry(ctx, to, method, body)
 	case !p.Clustered():
 		return nil, errPeerDown
 	}

@@ -54,7 +54,7 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		target.Append = string(changes)
+		target.Append = changes
 		actions = append(actions, func(s *store.Store) error { return s.Salvage(target) })
 	}
 	if err := d.takeLock(); err != nil {

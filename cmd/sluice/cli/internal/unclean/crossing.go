@@ -35,7 +35,7 @@ func (p *Plan) closeCrossing(ctx context.Context, objects bucket.Store, d *Direc
 			if err != nil {
 				return fmt.Errorf("end the open transactions of %s: %w", s.Partition, err)
 			}
-			s.target.Append, s.End = string(closingMarkers(tail)), tail.End+kafkaproto.Offset(len(tail.Crossing))
+			s.target.Append, s.End = closingMarkers(tail), tail.End+kafkaproto.Offset(len(tail.Crossing))
 		}
 		return nil
 	})

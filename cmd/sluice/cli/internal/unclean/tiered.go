@@ -148,7 +148,7 @@ func (s *Step) addObjects(up Uploaded, chosen *candidate, backup bool) {
 			t.Epochs = string(segment.FormatEpochs(epochsOf(up.terms(), chosen.Terms, p.End, s.End)))
 		}
 		if up.Manifest != nil && s.End == p.End {
-			t.Append = string(closingMarkers(up.Manifest))
+			t.Append = closingMarkers(up.Manifest)
 			if up.Manifest.HasSplit() {
 				s.split, s.Note = up.Manifest, strings.TrimPrefix(s.Note+"; "+splitNote, "; ")
 			}

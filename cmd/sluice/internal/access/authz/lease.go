@@ -60,6 +60,3 @@ func (l *Lease) LogChange() {
 		l.logger.Info("users and ACLs are current again; all clients are served")
 	}
 }
-
-// Close does nothing. It remains for programs that reach the lease through api.Broker.
-func (*Lease) Close() {}
