@@ -76,7 +76,6 @@ func (e *env) logger(calm bool) *slog.Logger {
 	if isTerminal(e.stderr) {
 		return slog.New(slog.NewTextHandler(e.stderr, o))
 	}
-	o.ReplaceAttr = withErrAlias
 	asJSON := func(w io.Writer) slog.Handler { return slog.NewJSONHandler(wording.JSONWriter{W: w}, o) }
 	if e.logsToJournal() {
 		return slog.New(loggers.ForJournal(e.stderr, asJSON))

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -31,25 +30,6 @@ var (
 	indexRow = regexp.MustCompile(`(?m)^\| \[(.+)\]\(([\w./-]+)\) \| (.*) \|$`)
 	link     = regexp.MustCompile(`\[([^][]*)\]\(([^)#:\s]+)(#[^)]*)?\)`)
 )
-
-// renamed has the names that the messages and manuals of releases up to 0.4 cite, unless the last part still finds the page.
-var renamed = map[string]string{
-	"authorization": "security/acls", "azure-and-google-cloud": "backup-and-migration/clouds", "cli-reference": "reference/cli",
-	"client-go": "develop/go", "client-java": "develop/java", "client-javascript": "develop/javascript",
-	"client-python": "develop/python", "coming-from-kafka": "start/from-kafka", "configuration": "reference/settings",
-	"console-reference": "reference/http", "filter-reference": "reference/filters-and-lookups", "filters": "develop/views",
-	"group-reference": "reference/groups-and-transactions", "import": "backup-and-migration/migrate",
-	"internals/disk-space": "contributing/disk-space", "internals/guarantee-tests": "contributing/guarantee-tests",
-	"internals/object-storage": "contributing/object-storage", "internals/queues": "contributing/queues",
-	"internals/views": "contributing/views", "lookup-reference": "reference/filters-and-lookups", "memory": "reference/limits",
-	"migration": "backup-and-migration/migrate", "object-storage": "backup-and-migration/tiering",
-	"object-storage-reference": "reference/object-storage", "operations": "reference/cluster", "overview": "start/concepts",
-	"platforms": "start/install", "queue-reference": "reference/queues", "recovery": "operate/recover",
-	"recovery-reference": "reference/recovery", "schema-reference": "reference/schemas", "security": "security/setup",
-	"transaction-reference": "reference/groups-and-transactions", "two-replicas": "reference/cluster",
-	"upgrade-from-01": changelogName, "upgrade-notes": changelogName, "reference/upgrade-notes": changelogName,
-	"upgrades": "operate/upgrade", "user-groups": "security/acls",
-}
 
 // Pages returns all pages in the order of the index.
 func Pages() (pages []Page, err error) {
@@ -90,19 +70,13 @@ func Find(name string) (Page, error) {
 		return Page{}, err
 	}
 	want, _, _ := strings.Cut(strings.TrimPrefix(strings.ToLower(name), "docs/"), "#")
-	want, isFile := strings.CutSuffix(want, ".md")
-	candidates := []string{want, renamed[want]}
-	if isFile { // recovery.md was the task page, and "recovery" is the reference.
-		slices.Reverse(candidates)
-	}
+	want = strings.TrimSuffix(want, ".md")
 	var known []string
-	for _, candidate := range candidates {
-		for _, p := range pages {
-			if candidate == p.Name || candidate == path.Base(p.Name) {
-				return p, nil
-			}
-			known = append(known, p.Name, path.Base(p.Name))
+	for _, p := range pages {
+		if want == p.Name || want == path.Base(p.Name) {
+			return p, nil
 		}
+		known = append(known, p.Name, path.Base(p.Name))
 	}
 	hint := wording.Suggest(want, known)
 	if hint == "" {

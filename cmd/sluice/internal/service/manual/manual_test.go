@@ -20,12 +20,8 @@ func TestMain(m *testing.M) {
 func TestFind(t *testing.T) {
 	cases := map[string]string{
 		"recover": "operate/recover", "operate/recover#corruption": "operate/recover", "docs/operate/recover.md": "operate/recover",
-		"recovery": "reference/recovery", "docs/recovery.md": "operate/recover", "TLS": "security/tls", "docs/tls.md": "security/tls",
-		"queues": "develop/queues", "docs/queues.md": "develop/queues", "memory": "reference/limits",
-		"upgrade-notes": changelogName, "reference/upgrade-notes": changelogName, "CHANGELOG.md": changelogName,
-	}
-	for old, name := range renamed {
-		cases["docs/"+old+".md"] = name
+		"recovery": "reference/recovery", "TLS": "security/tls", "docs/tls.md": "security/tls",
+		"queues": "develop/queues", "docs/queues.md": "develop/queues", "CHANGELOG.md": changelogName,
 	}
 	pages, err := Pages()
 	if len(pages) < 60 {
