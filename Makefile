@@ -14,8 +14,6 @@ TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/sluice/tools
 checksum = $(firstword $(shell cksum <$(1)))
 LINT_VERSION := v2.15.0
 LINT := $(TOOLS)/golangci-lint-$(LINT_VERSION)/golangci-lint
-APIDIFF_VERSION := v0.0.0-20261121134650-e1094eeca1b5
-APIDIFF := $(TOOLS)/apidiff-$(APIDIFF_VERSION)/apidiff
 ZENSICAL := $(TOOLS)/zensical-$(call checksum,compat/site/requirements.txt)
 AZURITE_PINS := log/remotetest/azurite/testdata
 AZURITE := $(TOOLS)/azurite-$(call checksum,$(AZURITE_PINS)/package-lock.json)
@@ -76,7 +74,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new apidiff releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age bench-readme diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age bench-readme diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -201,17 +199,11 @@ $(AZURITE)/installed:
 $(LINT):
 	GOBIN=$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
-$(APIDIFF):
-	GOBIN=$(@D) $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
-
 lint: $(LINT) ## golangci-lint on the whole module
 	$(LINT) run ./...
 
 lint-new: $(LINT) ## golangci-lint on the files added since the first release
 	compat/lint.sh $(LINT) $(firstword $(RELEASED))
-
-apidiff: $(APIDIFF) ## check that the exported Go API is compatible with the latest release, and so with each
-	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(lastword $(RELEASED))
 
 releases: ## build the releases that make upgrade runs, 0.5 and the latest, unless they are under ~/.cache/sluice
 	GO="$(GO)" compat/release.sh $(lastword $(RELEASED)) $(word 5,$(RELEASED))

@@ -16,7 +16,6 @@ for commit; do
     mkdir -p "$work/$commit" "$(dirname "$binary")"
     git archive "$commit" | tar -x -C "$work/$commit"
     # With -trimpath the build cache is independent of the temporary directory. The other flags shorten the compilation.
-    # compat/apidiff.sh has the same, so the two share what is compiled.
     "$go" -C "$work/$commit" build -trimpath -buildvcs=false '-gcflags=github.com/sluicelog/sluice/...=-l -dwarf=false' \
       -o "$binary.$$" ./cmd/sluice >&2
     mv "$binary.$$" "$binary"

@@ -3,6 +3,7 @@ package twophase_test
 import (
 	"context"
 	"database/sql"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -33,6 +34,7 @@ func Example() {
 	must(err)
 	phases, err := twophase.New(brokers)
 	must(err)
+	defer phases.Close()
 	cluster, err := phases.ClusterID(ctx)
 	must(err)
 
@@ -62,4 +64,35 @@ func Example() {
 	must(err)
 	must(tx.Commit())
 	must(producer.EndTransaction(ctx, kgo.TryCommit))
+}
+
+// An operator ends the prepared transactions of a service that will not start again.
+func ExampleClient_List() {
+	must := func(err error) {
+		if err != nil {
+			panic(err)
+		}
+	}
+	ctx := context.Background()
+	db, err := sql.Open("pgx", "postgres://localhost/shop")
+	must(err)
+	phases, err := twophase.New(kgo.SeedBrokers("localhost:9092"))
+	must(err)
+	defer phases.Close()
+	cluster, err := phases.ClusterID(ctx)
+	must(err)
+
+	waiting, err := phases.List(ctx, twophase.StatePrepared)
+	must(err)
+	for _, t := range waiting {
+		commit, err := decide(ctx, db, cluster, t.ID, t.Token)
+		must(err)
+		must(phases.Complete(ctx, t.ID, t.Token, commit))
+	}
+}
+
+func ExampleParseToken() {
+	token, err := twophase.ParseToken("1000:3")
+	fmt.Println(token.ProducerID, token.Epoch, token.String(), err)
+	// Output: 1000 3 1000:3 <nil>
 }

@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,7 +28,7 @@ func ExampleStart() {
 		"sluice.http.listeners": "127.0.0.1:0",
 	}})
 	check(err)
-	broker, err := node.Start(ctx, node.Options{Static: settings, Dir: dir, OnFailed: check})
+	broker, err := node.Start(ctx, node.Options{Static: settings, Dir: dir, Logger: slog.Default(), OnFailed: check})
 	check(err)
 	defer func() { check(broker.Stop(ctx)) }()
 
