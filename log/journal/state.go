@@ -129,17 +129,6 @@ func (g *GroupState) LogStart() kafkaproto.Offset {
 	return start
 }
 
-// SidesBefore counts the side entries in the window with AtOffset at or below off: the raft index
-// of the batch with base offset off is FirstIndex + SidesBefore(off) + the batches from the
-// window's first offset up to it.
-func (g *GroupState) SidesBefore(off kafkaproto.Offset) int {
-	n := sort.Search(len(g.Sides), func(i int) bool { return g.Sides[i].AtOffset > off })
-	if n > 0 && g.Sides[0].Index < g.FirstIndex() {
-		n--
-	}
-	return n
-}
-
 // LogStartData makes the data of a SideLogStart entry.
 func LogStartData(start kafkaproto.Offset) []byte { return be.AppendUint64(nil, uint64(start)) }
 

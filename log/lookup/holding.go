@@ -12,17 +12,9 @@ import (
 	"github.com/sluicelog/sluice/log/segment"
 )
 
-// Holding gives the batches in [from, to) that may hold one of the values in a field, ascending, by the index of
-// the segment that has the record at from. known is false when there is no index, it cannot be used, or it names
-// more than most of them; to is how far the answer goes either way.
-func Holding(l Log, f keyindex.Field, values [][]byte, from kafkaproto.Offset, most int) (
-	batches []ask.Range, to kafkaproto.Offset, known bool,
-) {
-	batches, to, known, _ = Candidates(l, f, values, from, most)
-	return batches, to, known
-}
-
-// Candidates is Holding for a log that may be remote. If the index is being loaded it returns that load, and nothing
+// Candidates returns the batches in [from, to) that may hold one of the values in a field, ascending, by the index of the
+// segment that has the record at from. known is false if there is no index, it cannot be used, or it names more than most
+// of them; to is how far the result goes either way. If the index is being loaded it returns that load, and nothing
 // is known. For a remote segment it returns chunks in place of batches.
 func Candidates(l Log, f keyindex.Field, values [][]byte, from kafkaproto.Offset, most int) (
 	batches []ask.Range, to kafkaproto.Offset, known bool, pending *segment.PendingError,

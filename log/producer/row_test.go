@@ -461,3 +461,11 @@ func TestGuardSurvivesOnlyItsEpochsMarker(t *testing.T) {
 		})
 	}
 }
+
+// SetExpiration takes over a changed producer.id.expiration.ms.
+func (s *State) SetExpiration(ms int64) {
+	s.o.ExpirationMs = Options{ExpirationMs: ms}.withDefaults().ExpirationMs
+}
+
+// OpenTxns gives all transactions without a committed marker, by first offset.
+func (s *State) OpenTxns() []OpenTxn { return slices.Clone(s.open) }

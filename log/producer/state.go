@@ -235,11 +235,6 @@ func New(o Options) *State {
 	}
 }
 
-// SetExpiration takes over a changed producer.id.expiration.ms.
-func (s *State) SetExpiration(ms int64) {
-	s.o.ExpirationMs = Options{ExpirationMs: ms}.withDefaults().ExpirationMs
-}
-
 // SetOptions applies changed settings. Lowering MaxProducers removes no producer.
 func (s *State) SetOptions(o Options) { s.o = o.withDefaults() }
 
@@ -413,9 +408,6 @@ func (s *State) FirstOpenTxn() (OpenTxn, bool) {
 	}
 	return s.open[0], true
 }
-
-// OpenTxns gives all transactions without a committed marker, by first offset.
-func (s *State) OpenTxns() []OpenTxn { return slices.Clone(s.open) }
 
 // HasOpenTxn reports whether the producer has a transaction open in this epoch: then a batch needs
 // no verification.

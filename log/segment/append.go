@@ -6,7 +6,6 @@ import (
 	"io"
 	"math"
 
-	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/index"
 	"github.com/sluicelog/sluice/log/internal/headers"
@@ -195,25 +194,4 @@ func (s *Segment) truncatable() error {
 		return s.errorf("truncate: %w", err)
 	}
 	return nil
-}
-
-// TruncateTo cuts the batch that holds off and all behind it. Not synced.
-func (s *Segment) TruncateTo(off kafkaproto.Offset) error {
-	s.flush.Lock()
-	defer s.flush.Unlock()
-	if err := loadStored(s); err != nil {
-		return s.errorf("truncate to offset %d: %w", off, err)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.truncatable(); err != nil || off >= s.w.next {
-		return err
-	}
-	w := s.walker(s.log.file)
-	defer w.done()
-	pos, _, err := s.seek(&w, max(off, s.base), s.w.size)
-	if err != nil {
-		return s.errorf("truncate to offset %d: %w", off, err)
-	}
-	return s.truncateLocked(pos)
 }

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"bytes"
 	"io"
 	"os"
 
@@ -29,12 +28,7 @@ type rangeBuffer struct {
 	release func()
 }
 
-// BufferRange returns a range of batches in memory. They must not change until Release calls release, which may be nil.
-func BufferRange(batches []byte, first, next kafkaproto.Offset, release func()) Range {
-	return CachedRange(bytes.NewReader(batches), len(batches), first, next, release)
-}
-
-// CachedRange is BufferRange for the first n bytes of a cache entry, whose reads fail if the cache takes it back.
+// CachedRange returns a range of the first n bytes of a cache entry, whose reads fail if the cache takes it back.
 func CachedRange(batches io.ReaderAt, n int, first, next kafkaproto.Offset, release func()) Range {
 	return Range{Len: n, First: first, Next: next, buffer: &rangeBuffer{data: batches, release: release}}
 }
@@ -53,7 +47,7 @@ func (r *Range) Release() {
 }
 
 // AtEnd reports whether the range ends where the segment does now: what follows is in another one,
-// or not written yet. A BufferRange is always at its end.
+// or not written yet. A range in memory is always at its end.
 func (r *Range) AtEnd() bool {
 	if r.s == nil {
 		return r.buffer != nil

@@ -315,18 +315,3 @@ func (s *Segment) finishRecovery(b *builder, from int64, out *Recovered) {
 		s.letGoLocked()
 	}
 }
-
-// RebuildIndexes makes all indexes anew from the headers of the batches, and writes those of a
-// sealed segment. raftIndex is Recovery.Index.
-func (s *Segment) RebuildIndexes(raftIndex func(prev uint64, h batch.Header) uint64) error {
-	size := s.Size()
-	if !s.ready.Load() {
-		st, err := s.fs.Stat(s.path(extLog))
-		if err != nil {
-			return s.errorf("rebuild indexes: %w", err)
-		}
-		size = st.Size()
-	}
-	_, err := s.Recover(Recovery{From: size, BaseIndex: s.BaseIndex(), Index: raftIndex, Rebuild: true})
-	return err
-}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -219,4 +220,15 @@ func checkIndexes(t testing.TB, l *Log) {
 		t.Fatalf("%s: last index %d, counted %d; %d side entries left", l.tp, l.mu.lastIndex,
 			next-1, len(sides))
 	}
+}
+
+// OffsetForTime finds the first record below limit with a timestamp of at least ts, exact to the
+// record (row 37).
+func (l *Log) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
+	return TimeSearch{l, context.Background()}.OffsetForTime(ts, limit)
+}
+
+// MaxTimestamp finds the first record below limit with the largest timestamp (row 36, -3).
+func (l *Log) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
+	return TimeSearch{l, context.Background()}.MaxTimestamp(limit)
 }

@@ -25,21 +25,7 @@ func (l *Log) Schemas() selector.Schemas {
 	return l.store.o.Schemas(l.TP().Topic)
 }
 
-// RecordAt looks for the record at an offset below the high watermark hw.
-func (l *Log) RecordAt(hw, off kafkaproto.Offset, uncommitted, noValue bool) (ask.Found, error) {
-	return l.lookup(func(r lookup.Log) (ask.Found, error) { return lookup.At(r, off, uncommitted, noValue) }, hw)
-}
-
-// Holding gives the batches from an offset on that may hold one of the values in a field, by an index; see
-// lookup.Holding.
-func (l *Log) Holding(f keyindex.Field, values [][]byte, from kafkaproto.Offset, most int) (
-	batches []ask.Range, to kafkaproto.Offset, known bool,
-) {
-	hw := l.HighWatermark()
-	return lookup.Holding(l.reader().Records(hw, l.LastStable(hw)), f, values, from, most)
-}
-
-// Candidates is Holding for a log that may be remote; see lookup.Candidates.
+// Candidates returns the batches from an offset on that may hold one of the values in a field; see lookup.Candidates.
 func (l *Log) Candidates(f keyindex.Field, values [][]byte, from kafkaproto.Offset, most int) (
 	batches []ask.Range, to kafkaproto.Offset, known bool, pending *segment.PendingError,
 ) {

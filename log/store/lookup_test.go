@@ -425,3 +425,8 @@ func TestLookups(t *testing.T) {
 		closeStore(t, m.s)
 	})
 }
+
+// RecordAt looks for the record at an offset below the high watermark hw.
+func (l *Log) RecordAt(hw, off kafkaproto.Offset, uncommitted, noValue bool) (ask.Found, error) {
+	return l.lookup(func(r lookup.Log) (ask.Found, error) { return lookup.At(r, off, uncommitted, noValue) }, hw)
+}

@@ -148,12 +148,6 @@ func (l *Log) Aborted(from, to kafkaproto.Offset) ([]AbortedTxn, error) {
 	return out, nil
 }
 
-// OffsetForTime finds the first record below limit with a timestamp of at least ts, exact to the
-// record (row 37).
-func (l *Log) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
-	return TimeSearch{l, context.Background()}.OffsetForTime(ts, limit)
-}
-
 // RemoteTimestamp reports whether the record at off is only in object storage. If so, it returns a timestamp of that
 // record or a later one, as early as is known without a download, or -1. Metrics use it in place of a read.
 func (l *Log) RemoteTimestamp(off kafkaproto.Offset) (ts int64, remote bool) {
@@ -163,24 +157,19 @@ func (l *Log) RemoteTimestamp(off kafkaproto.Offset) (ts int64, remote bool) {
 // errStop ends a scan early.
 var errStop = pace.ErrStop
 
-// MaxTimestamp finds the first record below limit with the largest timestamp (row 36, -3).
-func (l *Log) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
-	return TimeSearch{l, context.Background()}.MaxTimestamp(limit)
-}
-
 // TimeSearch searches a log for a request, which owns the memory and ends the waits for it.
 type TimeSearch struct {
 	Log     *Log
 	Request context.Context
 }
 
-// OffsetForTime is Log.OffsetForTime for the request.
+// OffsetForTime finds the first record below limit with a timestamp of at least ts, exact to the record (row 37).
 func (s TimeSearch) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
 	t, err := retryRead(s.Log, func() (reader.TimedOffset, error) { return s.Log.reader().OffsetForTime(s.Request, ts, limit) })
 	return TimedOffset(t), err
 }
 
-// MaxTimestamp is Log.MaxTimestamp for the request.
+// MaxTimestamp finds the first record below limit with the largest timestamp (row 36, -3).
 func (s TimeSearch) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
 	t, err := retryRead(s.Log, func() (reader.TimedOffset, error) { return s.Log.reader().MaxTimestamp(s.Request, limit) })
 	return TimedOffset(t), err

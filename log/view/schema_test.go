@@ -66,7 +66,7 @@ func TestIndexKeepsUnknownSchemaAndIsRebuilt(t *testing.T) {
 		t.Helper()
 		for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 			w.clk.Advance(time.Second)
-			batches, _, known := w.log.Holding(field, w.view.needs[0].values, 0, 100)
+			batches, _, known, _ := w.log.Candidates(field, w.view.needs[0].values, 0, 100)
 			if known && len(batches) == want {
 				return
 			} else if time.Now().After(deadline) {

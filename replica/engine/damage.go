@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -90,21 +89,10 @@ func (r *replicated) setUnfit(replica uint64) {
 	r.followers.edit(replica).unfit = true
 }
 
-// Spare is Unfit of a damaged replica, and tells whether the partition can do without what that has: this broker is
-// sure to lead it, and a majority of the voters has all that is committed, none of them being unfit. Raft would not ask
-// for that, as it counts what a replica has once acknowledged.
-func (p *Partition) Spare(ctx context.Context, replica uint64) error {
-	result := make(chan error, 1)
-	p.WhenSpare(replica, func(err error) { result <- err })
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%s has no responding quorum without the corrupt replica", p.tp)
-	}
-}
-
-// WhenSpare is Spare without waiting. It calls done at most once, possibly under the group's lock, so done must not block.
+// WhenSpare is Unfit of a corrupt replica, and reports whether the partition can do without that replica's records: this
+// broker is the confirmed leader, and a majority of the voters has all that is committed, none of them being unfit. Raft
+// would not ask for that, as it counts what a replica has once acknowledged.
+// It calls done at most once, possibly under the group's lock, so done must not block.
 func (p *Partition) WhenSpare(replica uint64, done func(error)) {
 	r := p.rep.Load()
 	if r == nil {
@@ -136,7 +124,7 @@ func (p *Partition) WhenSpare(replica uint64, done func(error)) {
 	})
 }
 
-// maySpare is Spare once the others have answered. The caller holds mu.
+// maySpare is WhenSpare once the others have answered. The caller holds mu.
 func (r *replicated) maySpare(replica, term uint64) error {
 	if role := r.g.Role(); !role.Ready || role.Term != term {
 		return kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker does not lead %s in epoch %d any more", r.p.tp, term)

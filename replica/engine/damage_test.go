@@ -395,3 +395,15 @@ func wantPlacedSomewhere(t *testing.T, f *fabric, want []Replica) {
 	}
 	t.Fatalf("the partition is not on %v", want)
 }
+
+// Spare waits for WhenSpare.
+func (p *Partition) Spare(ctx context.Context, replica uint64) error {
+	result := make(chan error, 1)
+	p.WhenSpare(replica, func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%s has no responding quorum without the corrupt replica", p.tp)
+	}
+}

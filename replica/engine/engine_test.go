@@ -111,10 +111,6 @@ func TestBrokenLogFailsWaits(t *testing.T) {
 	wantStorage("read", err)
 	_, err = p.DeleteRecords(-1)
 	wantStorage("delete records", err)
-	_, err = p.MaxTimestamp(ReadUncommitted)
-	wantStorage("max timestamp", err)
-	_, err = p.OffsetForTime(0, ReadUncommitted)
-	wantStorage("offset for time", err)
 	p.Unwatch(w)
 }
 

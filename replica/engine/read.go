@@ -101,19 +101,3 @@ func (p *Partition) EpochEnd(
 ) (kafkaproto.LeaderEpoch, kafkaproto.Offset) {
 	return p.log.EpochEnd(asked)
 }
-
-// OffsetForTime finds the first visible record with a timestamp of at least ts (row 37).
-func (p *Partition) OffsetForTime(ts int64, iso Isolation) (store.TimedOffset, error) {
-	if err := p.Offline(); err != nil {
-		return store.TimedOffset{}, err
-	}
-	return p.log.OffsetForTime(ts, p.Limit(iso))
-}
-
-// MaxTimestamp finds the visible record with the largest timestamp (row 36, -3).
-func (p *Partition) MaxTimestamp(iso Isolation) (store.TimedOffset, error) {
-	if err := p.Offline(); err != nil {
-		return store.TimedOffset{}, err
-	}
-	return p.log.MaxTimestamp(p.Limit(iso))
-}

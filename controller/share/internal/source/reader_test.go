@@ -52,7 +52,7 @@ func TestQueueAndTimeSearchStopWaitingForMemory(t *testing.T) {
 			if _, err := r.walk(one, visit); !errors.Is(err, ErrNoMemory) {
 				t.Errorf("the queue got %v", err)
 			}
-			if at, err := log.OffsetForTime(0, 1); !errors.Is(err, kerr.RequestTimedOut) {
+			if at, err := (store.TimeSearch{Log: log, Request: t.Context()}).OffsetForTime(0, 1); !errors.Is(err, kerr.RequestTimedOut) {
 				t.Errorf("the search by time got %+v, %v", at, err)
 			}
 			request, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -72,7 +73,7 @@ func TestLostManifestIsWrittenFromTheCache(t *testing.T) {
 	withRig(t, nil, func(r *rig) {
 		old := r.uploadAndEvict()
 		r.await(interval, "a read", func() bool {
-			_, err := r.partition().Log().OffsetForTime(0, 100)
+			_, err := store.TimeSearch{Log: r.partition().Log(), Request: context.Background()}.OffsetForTime(0, 100)
 			return err == nil
 		})
 		r.bucket.SetObject(prefix.ManifestKey(old.Name), nil)
