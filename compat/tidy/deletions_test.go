@@ -43,7 +43,6 @@ var outsideGate = map[string]string{
 	"log/remote/filter_files.go":                         "a cache",
 	"log/store/ballast.go":                               "zeros",
 	"log/store/salvage.go:removeDerived":                 "indexes and markers",
-	"log/store/import.go:Import":                         "the journal of a failed import",
 	"log/convert/convert.go":                             "the journal and metadata of an interrupted import",
 	"log/internal/wal/checkpoint.go:ensureFile":          "a new file",
 	"controller/quorum/snapshot.go:trimSnapshots":        "images that a newer one replaces",
