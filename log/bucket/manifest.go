@@ -35,7 +35,8 @@ type Object struct {
 	// MaxTimestamp is -1 if no record has a timestamp. MaxTimestampAt is an offset in the first batch that has it.
 	MaxTimestamp   int64
 	MaxTimestampAt kafkaproto.Offset
-	// FirstWrittenMs and WrittenMs are the broker's times of the first and the last upload of these records.
+	// FirstWrittenMs is the broker's time of the first upload of these records. WrittenMs is that of their last write
+	// to the log, or a later time.
 	FirstWrittenMs, WrittenMs int64
 }
 

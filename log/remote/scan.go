@@ -100,8 +100,7 @@ func sumSection(r io.Reader, size int64) (uint32, error) {
 	return crc.Sum32(), err
 }
 
-// MergeInput returns the content of consecutive objects for PutObject. The caller adds the fields to index and the
-// time of the upload.
+// MergeInput returns the content of consecutive objects for PutObject. The caller adds the fields to index.
 func MergeInput(ctx context.Context, store bucket.Store, p bucket.Partition, objects []bucket.Object) (Input, error) {
 	in := Input{Base: objects[0].Base, Next: objects[len(objects)-1].Next, FirstWrittenMs: objects[0].FirstWrittenMs}
 	tables := make([]*table, len(objects))

@@ -18,7 +18,7 @@ import (
 func TestClockJump(t *testing.T) {
 	const month = 30 * 24 * time.Hour
 	clk := clock.NewManual(testStart)
-	o := testOptions(t, vfs.Memory(), clk)
+	o := testOptions(t, datedFS{FS: vfs.Memory(), at: testStart}, clk)
 	s := openStore(t, o)
 	kept, endless := Config{SegmentBytes: 400, RetentionAge: 7 * 24 * time.Hour}, Config{}
 	l, idempotent := openLog(t, s, 1, kept), openLog(t, s, 2, endless)

@@ -171,7 +171,7 @@ func (l *Log) mustRoll(b batch.Batch, last kafkaproto.Offset, nowMs int64) bool 
 	}
 	c := l.config.Load()
 	if size > l.rollBytes(c)-int64(len(b)) || !active.Fits(last, len(b)) ||
-		active.IndexFull() {
+		active.IndexFull() || l.startsBackfill(c, b, nowMs) {
 		return true
 	}
 	age := c.rollAge().Milliseconds()

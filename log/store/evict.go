@@ -19,18 +19,14 @@ import (
 func (l *Log) locallyExpired(below kafkaproto.Offset, nowMs int64) (n int, next kafkaproto.Offset, setting string) {
 	c := l.config.Load()
 	t := c.Tiering
-	p := retention.Policy{Start: l.StartOffset(), Bytes: t.LocalBytes, HeldFrom: math.MaxInt64}
+	p := retention.Policy{Start: l.StartOffset(), Bytes: t.LocalBytes, HeldFrom: math.MaxInt64, Uploaded: true}
 	if t.LocalAge > 0 {
 		p.AgeMs = max(t.LocalAge.Milliseconds(), 1)
 	}
 	if l.store.space.tight.Load() {
 		p.Start = max(p.Start, below)
 	}
-	l.mu.Lock()
-	view, appendedMs := l.list.View().OnlyLocal(), l.mu.appendedMs
-	l.mu.Unlock()
-	infos := view.Infos(l.store.fs, appendedMs)
-	l.written.local.Limit(infos, retentionTimes(l.store, nowMs))
+	_, infos := l.localInfos(nowMs)
 	if n = retention.Expired(infos, p, below, nowMs); n > 0 {
 		next = infos[n-1].Next
 		age, bytes := retention.Limits(infos, n, p, nowMs)
@@ -162,8 +158,9 @@ func (l *Log) evictionCause(end kafkaproto.Offset, nowMs int64) slog.Attr {
 }
 
 // remoteInfos describes the offsets below a view's local segments for retention, which counts each offset once. While
-// the manifest is being loaded, all objects count as one, and retention runs again afterwards.
-func (l *Log) remoteInfos(view *segments.View, nowMs int64) ([]segments.Info, error) {
+// the manifest is being loaded, all objects count as one, and retention runs again afterwards. They may hold a
+// backfill, so they are then no older than localMs, the last write to the first local segment.
+func (l *Log) remoteInfos(view *segments.View, localMs, nowMs int64) ([]segments.Info, error) {
 	if !view.IsRemote(l.StartOffset()) {
 		return nil, nil
 	}
@@ -175,6 +172,9 @@ func (l *Log) remoteInfos(view *segments.View, nowMs int64) ([]segments.Info, er
 	for i := range infos {
 		if p.State == bucket.Tiered {
 			infos[i].MaxTimestamp = min(infos[i].MaxTimestamp, p.MaxTimestamp)
+		}
+		if unlisted := infos[i].WrittenMs < 0 && infos[i].Size > 0; unlisted {
+			infos[i].MaxTimestamp = max(infos[i].MaxTimestamp, localMs)
 		}
 	}
 	if pending == nil {

@@ -94,16 +94,12 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 		}
 	}
 	hw := l.HighWatermark() // before appendedMs, which must be the time of every record that may expire
-	l.mu.Lock()
-	view, appendedMs := l.list.View(), l.mu.appendedMs
-	l.mu.Unlock()
-	infos := view.Infos(l.store.fs, appendedMs)
-	l.written.local.Limit(infos, retentionTimes(l.store, nowMs))
+	view, infos := l.localInfos(nowMs)
 	if !onlyLocal && (p.AgeMs > 0 || p.Bytes > 0) {
 		if l.remote.oldest.Load().retained(view, p, retentionTimes(l.store, nowMs)) {
 			return 0, 0, ""
 		}
-		remote, err := l.remoteInfos(view, nowMs)
+		remote, err := l.remoteInfos(view, infos[0].WrittenMs, nowMs)
 		if err != nil {
 			return 0, 0, "" // a segment has just gone, or the next read reports the fault
 		}

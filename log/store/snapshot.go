@@ -10,7 +10,9 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/internal/segments"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -32,11 +34,14 @@ type Manifest struct {
 type SnapshotSegment struct {
 	Base, Next kafkaproto.Offset
 	Size       int64
+	// WrittenMs is the time of the last write, or 0 if it is unknown.
+	WrittenMs int64
 }
 
 const (
 	manifestVersion = 1
 	tieredManifest  = 2 // the version of a manifest with a pointer
+	datedManifest   = 2 // is added to either version if the segments have write times
 	manifestHead    = 1 + 4*8
 )
 
@@ -47,18 +52,16 @@ const (
 //	epochs u32 | (epoch i32 | start i64)*
 //	length u32 | producer state
 //
-// Version 2 has the pointer after the log start.
+// Version 2 has the pointer after the log start. Versions 3 and 4 (feature level 13) are 1 and 2 with the time of the
+// last write, an i64, after the size of each segment.
 func (m *Manifest) Append(dst []byte) []byte {
 	be := binary.BigEndian
-	version := byte(manifestVersion)
-	if m.Remote != (bucket.Pointer{}) {
-		version = tieredManifest
-	}
+	version := m.version()
 	dst = be.AppendUint64(append(dst, version), m.Index)
 	dst = be.AppendUint64(dst, m.Term)
 	dst = be.AppendUint64(dst, uint64(m.Next))
 	dst = be.AppendUint64(dst, uint64(m.LogStart))
-	if version == tieredManifest {
+	if m.Remote != (bucket.Pointer{}) {
 		dst = m.Remote.Append(dst)
 	}
 	dst = be.AppendUint32(dst, uint32(len(m.Segments)))
@@ -66,6 +69,9 @@ func (m *Manifest) Append(dst []byte) []byte {
 		dst = be.AppendUint64(dst, uint64(s.Base))
 		dst = be.AppendUint64(dst, uint64(s.Next))
 		dst = be.AppendUint64(dst, uint64(s.Size))
+		if version > datedManifest {
+			dst = be.AppendUint64(dst, uint64(s.WrittenMs))
+		}
 	}
 	dst = be.AppendUint32(dst, uint32(len(m.Epochs)))
 	for _, e := range m.Epochs {
@@ -76,10 +82,22 @@ func (m *Manifest) Append(dst []byte) []byte {
 	return append(dst, m.Producers...)
 }
 
+// version is the lowest one that can hold the manifest.
+func (m *Manifest) version() byte {
+	version := byte(manifestVersion)
+	if m.Remote != (bucket.Pointer{}) {
+		version = tieredManifest
+	}
+	if slices.ContainsFunc(m.Segments, func(s SnapshotSegment) bool { return s.WrittenMs != 0 }) {
+		version += datedManifest
+	}
+	return version
+}
+
 // ParseManifest reads what Append wrote; Producers aliases b. Anything else is marked as corrupt.
 func ParseManifest(b []byte) (*Manifest, error) {
 	be := binary.BigEndian
-	if len(b) < manifestHead || b[0] != manifestVersion && b[0] != tieredManifest {
+	if len(b) < manifestHead || b[0] < manifestVersion || b[0] > tieredManifest+datedManifest {
 		return nil, kafkaproto.Corruptf("%d bytes are not a valid snapshot manifest", len(b))
 	}
 	m := &Manifest{
@@ -87,7 +105,7 @@ func ParseManifest(b []byte) (*Manifest, error) {
 		Next: kafkaproto.Offset(be.Uint64(b[17:])), LogStart: kafkaproto.Offset(be.Uint64(b[25:])),
 	}
 	version := b[0]
-	if b = b[manifestHead:]; version == tieredManifest {
+	if b = b[manifestHead:]; version == tieredManifest || version == tieredManifest+datedManifest {
 		var err error
 		if m.Remote, err = bucket.ParsePointer(b[:min(len(b), bucket.PointerSize)]); err != nil || m.Remote == (bucket.Pointer{}) {
 			return nil, kafkaproto.Corruptf("snapshot manifest has no valid pointer")
@@ -103,10 +121,18 @@ func ParseManifest(b []byte) (*Manifest, error) {
 		b = b[4:]
 		return int(count), count*uint64(size) <= uint64(len(b))
 	}
-	n, ok := list(24)
-	for ; ok && n > 0; n, b = n-1, b[24:] {
-		m.Segments = append(m.Segments, SnapshotSegment{Base: kafkaproto.Offset(be.Uint64(b)),
-			Next: kafkaproto.Offset(be.Uint64(b[8:])), Size: int64(be.Uint64(b[16:]))})
+	entry := 24
+	if version > datedManifest {
+		entry += 8
+	}
+	n, ok := list(entry)
+	for ; ok && n > 0; n, b = n-1, b[entry:] {
+		s := SnapshotSegment{Base: kafkaproto.Offset(be.Uint64(b)),
+			Next: kafkaproto.Offset(be.Uint64(b[8:])), Size: int64(be.Uint64(b[16:]))}
+		if version > datedManifest {
+			s.WrittenMs = int64(be.Uint64(b[24:]))
+		}
+		m.Segments = append(m.Segments, s)
 	}
 	if ok {
 		n, ok = list(12)
@@ -118,7 +144,7 @@ func ParseManifest(b []byte) (*Manifest, error) {
 	if ok {
 		n, ok = list(1)
 	}
-	if !ok || n != len(b) {
+	if !ok || n != len(b) || version != m.version() {
 		return nil, kafkaproto.Corruptf("snapshot manifest is truncated or has trailing bytes")
 	}
 	m.Producers = b
@@ -244,8 +270,13 @@ func (l *Log) export() (*Export, error) {
 	// The segment with the log start goes along even if nothing is left in it: its name is where reading
 	// begins.
 	segs := l.list.Local()
+	var written segments.WriteTimes
+	if l.store.formatLevel() >= feature.Level13 {
+		written = l.writeTimes()
+	}
 	for i, seg := range segs[max(segmentAt(segs, from), 0):] {
 		s := SnapshotSegment{Base: seg.BaseOffset(), Next: seg.NextOffset(), Size: seg.Size()}
+		s.WrittenMs = max(written.Of(s.Base), 0)
 		if s.Base >= ref.Next || s.Size == 0 && i > 0 {
 			continue
 		}

@@ -224,6 +224,7 @@ func (s *Staging) open() error {
 		if err != nil {
 			return err
 		}
+		s.l.backdate(seg, want.WrittenMs)
 	}
 	return nil
 }

@@ -55,6 +55,7 @@ func (l *Log) swap(group []*segment.Segment, out *segment.Segment) error {
 	if err != nil {
 		return l.store.fail(fmt.Errorf("sync cleaned segment of %s: %w", l.tp, err))
 	}
+	l.backdate(out, l.lastWrite(group))
 	l.dirMu.Lock()
 	defer l.dirMu.Unlock()
 	intent, recs, err := l.swapRecords(group, out)

@@ -25,6 +25,8 @@ type Upload struct {
 	Base, Next kafkaproto.Offset
 	// Bytes is the size of the batches. It can be 0 for a range that compaction has emptied.
 	Bytes int64
+	// WrittenMs is the time of the last write to the range's segments, or 0 if it is unknown.
+	WrittenMs int64
 	// Aborted are the aborted transactions that overlap the range, in the order of their markers. A list that was
 	// rebuilt after an eviction omits, or begins later, those whose earlier batches are only in the bucket.
 	Aborted []segment.AbortedTxn
@@ -68,6 +70,10 @@ func ChooseUpload(l *Log, from, limit kafkaproto.Offset, maxBytes int64, crossin
 	}
 	if err := u.choose(limit, maxBytes, open, visit); err != nil {
 		return nil, u.failed(err)
+	}
+	written := l.writeTimes()
+	for _, part := range u.parts {
+		u.WrittenMs = max(u.WrittenMs, written.Of(part.seg.BaseOffset()))
 	}
 	if err := u.listAborted(open); err != nil {
 		return nil, u.failed(err)

@@ -221,5 +221,9 @@ func (f *file) StartWriteback(_, _ int64) error {
 	return nil
 }
 
+func (f *file) SetModTime(t time.Time) error {
+	return f.disk.use(func() error { return vfs.SetModTime(f.File, t) })
+}
+
 func (f *file) Reserve(_, _ int64) error   { return nil }
 func (f *file) DropCache(_, _ int64) error { return nil }

@@ -244,10 +244,11 @@ func (c *Cleaner) Look(l Log) (Job, bool) {
 	var clean, dirty int64
 	limit := l.StableEnd()
 	segs := l.SegmentList()
+	written := sync.OnceValue(l.WriteTimes)
 	j.to = j.from
 	for i, seg := range segs[:len(segs)-1] {
 		next := segs[i+1].BaseOffset()
-		if next > limit || !seg.Sealed() || c.tooYoung(l, seg, next <= j.from, now) {
+		if next > limit || !seg.Sealed() || c.tooYoung(l, seg, written, next <= j.from, now) {
 			break
 		}
 		if next <= j.from {

@@ -4,11 +4,13 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/segments"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -46,8 +48,8 @@ func (c *Cleaner) cleanSegments(l Log) []*segment.Segment {
 	if from > l.StableEnd() {
 		return nil
 	}
-	n, now := 0, c.env.NowMs()
-	for n < len(segs)-1 && segs[n+1].BaseOffset() <= from && segs[n].Sealed() && !c.tooYoung(l, segs[n], true, now) {
+	n, now, written := 0, c.env.NowMs(), sync.OnceValue(l.WriteTimes)
+	for n < len(segs)-1 && segs[n+1].BaseOffset() <= from && segs[n].Sealed() && !c.tooYoung(l, segs[n], written, true, now) {
 		n++
 	}
 	return segs[:n]
@@ -59,13 +61,19 @@ const maxClockSkew = time.Hour
 // tooYoung reports whether min.compaction.lag.ms keeps a pass out of a segment. The lag also applies before the
 // checkpoint until a pass has verified it, because it may be stale. A timestamp far in the future exempts its whole
 // segment there, also after the verification has moved the checkpoint back: no pass would ever get past it.
-func (c *Cleaner) tooYoung(l Log, seg *segment.Segment, beforeCheckpoint bool, nowMs int64) bool {
+// Elsewhere a segment with a future timestamp ages from its last write, as it does for retention.
+func (c *Cleaner) tooYoung(l Log, seg *segment.Segment, written func() segments.WriteTimes, beforeCheckpoint bool, nowMs int64) bool {
 	largest, _ := seg.LargestTimestamp()
 	s, future := l.State(), nowMs > 0 && largest > nowMs && largest > c.env.LateMs()+maxClockSkew.Milliseconds()
 	if beforeCheckpoint && s.trusted() || future && (beforeCheckpoint || seg.NextOffset() <= s.resumeTo) {
 		return false
 	}
 	lag := l.Policy().MinCompactionLag
+	if lag > 0 && largest > nowMs {
+		if ms := written().Of(seg.BaseOffset()); ms >= 0 {
+			largest = ms
+		}
+	}
 	return lag > 0 && largest > nowMs-lag.Milliseconds()
 }
 

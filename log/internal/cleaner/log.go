@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/internal/pace"
+	"github.com/sluicelog/sluice/log/internal/segments"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -35,6 +36,8 @@ type Log interface {
 	StableEnd() kafkaproto.Offset
 	// SegmentList ends with the active segment.
 	SegmentList() []*segment.Segment
+	// WriteTimes dates the segments as retention does.
+	WriteTimes() segments.WriteTimes
 	// AbortedIn lists the aborted transactions of the segments that end at or after from and begin before to.
 	AbortedIn(segs []*segment.Segment, from, to kafkaproto.Offset) ([]segment.AbortedTxn, error)
 	// ReadFailed takes the log offline if the error is corruption.

@@ -13,6 +13,8 @@ type Policy struct {
 	AgeMs, Bytes int64
 	// HeldFrom keeps the limits from deleting this offset and later ones.
 	HeldFrom kafkaproto.Offset
+	// Uploaded means that a deletion loses no record, so a backfill ages from its timestamps too.
+	Uploaded bool
 }
 
 // Expired returns how many segments at the front may be deleted. The last segment is the active one, and counts unless
@@ -27,7 +29,7 @@ func Expired(segs []segments.Info, p Policy, hw kafkaproto.Offset, nowMs int64) 
 		if !active {
 			end = segs[i+1].Base
 		}
-		tooOld := p.AgeMs > 0 && ageMs(s, nowMs) > p.AgeMs
+		tooOld := p.tooOld(s, nowMs)
 		tooLarge := p.Bytes > 0 && excess >= s.Size
 		expired := end <= p.Start || (tooOld || tooLarge) && s.Next <= p.HeldFrom
 		if !expired || s.Next > hw || active && s.Size == 0 {
@@ -49,24 +51,11 @@ func Limits(segs []segments.Info, n int, p Policy, nowMs int64) (age, bytes bool
 
 		switch {
 		case end <= p.Start:
-		case p.AgeMs > 0 && ageMs(s, nowMs) > p.AgeMs:
+		case p.tooOld(s, nowMs):
 			age = true
 		default:
 			bytes = true
 		}
 	}
 	return age, bytes
-}
-
-// ageMs counts from the largest timestamp, or from the last write while that timestamp is in the future, because
-// clients' clocks may be ahead. An early last write alone proves nothing: the broker's clock may have been behind.
-// A segment with neither has no age.
-func ageMs(s segments.Info, nowMs int64) int64 {
-	switch {
-	case s.MaxTimestamp < 0 && s.WrittenMs < 0:
-		return 0
-	case s.MaxTimestamp < 0 || s.WrittenMs >= 0 && s.MaxTimestamp > nowMs:
-		return nowMs - s.WrittenMs
-	}
-	return nowMs - s.MaxTimestamp
 }

@@ -1,6 +1,9 @@
 package segments
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/lookup"
@@ -17,6 +20,18 @@ type Info struct {
 	// WrittenMs is the broker's time of the last write, or -1 if it is unknown.
 	WrittenMs int64
 	Local     bool
+}
+
+// WriteTimes are consecutive segments whose WrittenMs is filled in.
+type WriteTimes []Info
+
+// Of returns when the segment with a base offset was last written, or -1.
+func (w WriteTimes) Of(base kafkaproto.Offset) int64 {
+	i, found := slices.BinarySearchFunc(w, base, func(s Info, base kafkaproto.Offset) int { return cmp.Compare(s.Base, base) })
+	if !found {
+		return -1
+	}
+	return w[i].WrittenMs
 }
 
 // Source is a readable segment. Implementations are comparable, and are safe for concurrent use.

@@ -156,7 +156,7 @@ func (f *File) trimLocked() error {
 	if err != nil || size >= reserved {
 		return err
 	}
-	return f.File.Truncate(size)
+	return vfs.Unreserve(f.File, size)
 }
 
 // forgetLocked ends the reservation, ahead of a truncation.
@@ -172,6 +172,6 @@ func (f *File) Reclaim() {
 		return
 	}
 	if size, err := f.File.Size(); err == nil {
-		_ = f.File.Truncate(size) // otherwise later appends use the space
+		_ = vfs.Unreserve(f.File, size) // otherwise later appends use the space
 	}
 }

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -94,7 +95,9 @@ func (p *partition) copy(ctx context.Context, f *facts, s span, name func() buck
 			return u, fmt.Errorf("the log has no batch from offset %d to before %d", u.end, s.to)
 		}
 		base := min(part.Base, u.end-s.skipped) // a span that skips offsets has one object
-		o, err := p.putObject(ctx, name(), remote.Input{Base: base, Next: part.Next, Scan: part.Scan, Outline: outline, Aborted: part.Aborted})
+		o, err := p.putObject(ctx, name(), remote.Input{
+			Base: base, Next: part.Next, Scan: part.Scan, Outline: outline, Aborted: part.Aborted, WrittenMs: part.WrittenMs,
+		})
 		if err != nil {
 			return u, err
 		}
@@ -105,10 +108,10 @@ func (p *partition) copy(ctx context.Context, f *facts, s span, name func() buck
 
 func (p *partition) putObject(ctx context.Context, name bucket.Name, in remote.Input) (bucket.Object, error) {
 	l := p.engine.Log()
-	in.Fields, in.Schemas, in.WrittenMs = l.Config().Keys, l.Schemas(), clock.Stamp(p.s.o.Clock)
-	if in.FirstWrittenMs == 0 {
-		in.FirstWrittenMs = in.WrittenMs
-	}
+	in.Fields, in.Schemas = l.Config().Keys, l.Schemas()
+	nowMs := clock.Stamp(p.s.o.Clock)
+	in.FirstWrittenMs = cmp.Or(in.FirstWrittenMs, nowMs)
+	in.WrittenMs = cmp.Or(in.WrittenMs, nowMs)
 	return remote.PutObject(ctx, p.s.requests, p.key(), name, in)
 }
 

@@ -1,0 +1,49 @@
+package tiering
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+)
+
+// A backfill stays for the retention, through a kill, a move to another broker and a late upload.
+func TestBackfillStaysForTheRetention(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const retention = 40 * time.Second
+		r := start(t, 3, "sluice.balancer.enable=false")
+		topics := []string{"replicated", "moved", "tiered"}
+		r.Sluice("topic create replicated tiered -p 1 -r 3 -c retention.ms=40s -c segment.ms=1s")
+		r.Sluice("topic create moved -p 1 -r 1 -c retention.ms=40s -c segment.ms=1s")
+		r.Sluice("partition move moved/0 --to 1 --wait")
+
+		began := time.Now()
+		line := fmt.Sprintf("{\"value\":\"old\",\"timestamp_ms\":%d}\n", began.AddDate(0, -1, 0).UnixMilli())
+		for _, topic := range topics {
+			r.Sluice("produce -J "+topic, strings.Repeat(line, 3))
+		}
+		written := time.Now()
+
+		time.Sleep(15 * time.Second)
+		r.Sluice("partition move moved/0 --to 2 --wait")
+		moved := time.Now()
+		r.Sluice("topic alter tiered -c remote.storage.enable=true -c local.retention.ms=30s")
+		r.awaitEvicted("tiered")
+		r.killAll()
+		r.Start()
+		r.Healthy()
+
+		time.Sleep(time.Until(began.Add(retention - 3*time.Second)))
+		for _, topic := range topics {
+			r.Expect(0, "^(old\n){3}$", "consume -o start -e -q "+topic)
+		}
+		time.Sleep(time.Until(written.Add(retention + 5*time.Second)))
+		r.Expect(0, "^$", "consume -o start -e -q replicated tiered")
+
+		// A small log is copied entry by entry, which the new replica dates by their arrival.
+		time.Sleep(time.Until(moved.Add(retention + 5*time.Second)))
+		r.Expect(0, "^$", "consume -o start -e -q moved")
+	})
+}
