@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -113,7 +112,9 @@ func (in *inbound) run() {
 		if h.From >= 0 {
 			in.traffic = t.traffic.with(h.From)
 		}
+		unwatch := t.clearText.watch(in.conn, h.Secret, h.Version)
 		in.serve()
+		unwatch()
 	}
 	t.mu.Lock()
 	t.leaveWaitingLocked(in)
@@ -147,6 +148,9 @@ func (in *inbound) handshake() (hello, error) {
 		if h, err = p.accept(stream); a.denied != nil {
 			err = fmt.Errorf("%w: %w", err, a.denied)
 		}
+	}
+	if p.encrypted != nil {
+		in.conn = p.encrypted
 	}
 	if why, _ := errors.AsType[refusal](err); (why.unauthenticated() || a.denied != nil) && t.opt.OnRejected != nil && t.ctx.Err() == nil {
 		t.opt.OnRejected(in.raw.RemoteAddr(), err)
@@ -196,7 +200,7 @@ func (t *TCP) Reauthorize() {
 	accepted := maps.Clone(t.mu.inbound)
 	t.mu.Unlock()
 	for key, in := range accepted {
-		if c, ok := in.conn.(*tls.Conn); ok && in.security.admit(c.ConnectionState(), key.node, c.RemoteAddr()) != nil {
+		if in.certified != nil && in.security.admit(*in.certified, key.node, in.raw.RemoteAddr()) != nil {
 			in.close()
 		}
 	}

@@ -26,10 +26,10 @@ func (s *sink) Raft(_ kafkaproto.NodeID, ms []Message) {
 }
 
 // benchmarkSend sends lots of messages over loopback, four lots on their way at a time.
-func benchmarkSend(b *testing.B, size, lot int) {
+func benchmarkSend(b *testing.B, size, lot int, change func(*Options)) {
 	const lots = 4
 	a, s := &recorder{}, &sink{lot: int64(lot), arrived: make(chan struct{}, lots)}
-	one := startNode(b, 1, a, nil)
+	one := startNode(b, 1, a, change)
 	two, err := NewTCP(Options{ClusterID: "c", Node: 2, Incarnation: 1, Listen: "127.0.0.1:0", Secret: testSecret})
 	if err != nil {
 		b.Fatal(err)
@@ -62,9 +62,12 @@ func benchmarkSend(b *testing.B, size, lot int) {
 	b.ReportMetric(float64(sent)/b.Elapsed().Seconds(), "msgs/s")
 }
 
-func BenchmarkSmall(b *testing.B)  { benchmarkSend(b, 300, 1024) }
-func BenchmarkOneMiB(b *testing.B) { benchmarkSend(b, 1<<20, 4) }
-func BenchmarkEightK(b *testing.B) { benchmarkSend(b, 8<<10, 256) }
+func BenchmarkSmall(b *testing.B)  { benchmarkSend(b, 300, 1024, nil) }
+func BenchmarkOneMiB(b *testing.B) { benchmarkSend(b, 1<<20, 4, nil) }
+func BenchmarkEightK(b *testing.B) { benchmarkSend(b, 8<<10, 256, nil) }
+
+func BenchmarkEncrypted(b *testing.B) { benchmarkSend(b, 1<<20, 4, encrypting(true)) }
+
 func BenchmarkEncode(b *testing.B) {
 	w := &frameWriter{buf: make([]byte, 0, writeBuffer)}
 	m := appendMessage(group(1), 1, 300)

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"maps"
 )
@@ -13,9 +12,8 @@ func (t *TCP) AuthorizedCertificates() (leaves []*x509.Certificate) {
 	t.mu.Unlock()
 
 	for key, in := range accepted {
-		c, encrypted := in.conn.(*tls.Conn)
-		if encrypted && key.node != NoNode && in.security.Authorize != nil {
-			leaves = append(leaves, c.ConnectionState().PeerCertificates[0]) // Options.admit has required one.
+		if in.certified != nil && key.node != NoNode && in.security.Authorize != nil {
+			leaves = append(leaves, in.certified.PeerCertificates[0]) // Options.admit has required one.
 		}
 	}
 	return leaves

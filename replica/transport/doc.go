@@ -35,6 +35,8 @@
 //	    finalized level (Peer.Level) can only ask to join, and one below oldestPeer cannot even do that.
 //	W8  All connections to a peer go to the IP address of its control connection. If a name leads to another
 //	    process, its other addresses are tried.
+//	W9  If either end of a connection with a secret asks for encryption (Options.Encrypt), only the hello, the welcome
+//	    and the wish are in clear text. A release before 0.13 is exempt until level 13 is finalized.
 //
 // Goroutines, all owned by TCP, whose Close stops them and waits: one that accepts; per peer and
 // connection one that dials and writes and one that reads answers; per accepted connection one that
@@ -48,6 +50,5 @@
 // methods exist and who may call them: a call from NoNode has proved the secret, not a membership.
 //
 // The secret proves that a node speaks when a connection is made, not which one: who holds it can join,
-// and stand in for a node that is down. It does not keep who can alter packets on the way from altering
-// them: on a network that is not trusted use TLS.
+// and stand in for a node that is down. Only TLS, configured or negotiated, protects the later packets.
 package transport

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"net"
 	"reflect"
 	"runtime"
 	"testing"
@@ -170,9 +171,12 @@ func readAll(r *frameReader, size int) error {
 
 // script is a connection on which the other side says what it says.
 type script struct {
-	io.Reader
-	io.Writer
+	net.Conn
+	in io.Reader
 }
+
+func (s script) Read(b []byte) (int, error) { return s.in.Read(b) }
+func (script) Write(b []byte) (int, error)  { return len(b), nil }
 
 // FuzzHandshake lets any bytes answer both sides of a handshake: nothing gets through without the
 // secret, nothing panics.
@@ -183,6 +187,10 @@ func FuzzHandshake(f *testing.F) {
 	wb := w.encode()
 	f.Add(append(hb[:], make([]byte, proofSize)...))
 	f.Add(append(wb[:], make([]byte, verdictSize)...))
+	h.Version, w.Version, w.Encrypt = handshakeVersion(), handshakeVersion(), true
+	hb, wb = h.encode(), w.encode()
+	f.Add(append(hb[:], 1, 0x16, 3, 1, 0, 200))
+	f.Add(append(wb[:], 0x16, 3, 3, 0, 200))
 	h.Role, h.Secret = roleJoin, false
 	hb = h.encode()
 	f.Add(append(hb[:], make([]byte, proofSize)...))
@@ -190,11 +198,11 @@ func FuzzHandshake(f *testing.F) {
 	f.Add([]byte{0x16, 3, 1, 0, 200})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		two := party{cluster: "c", node: 2, secret: testSecret, random: zeros{}}
-		if h, err := two.accept(script{bytes.NewReader(b), io.Discard}); err == nil {
+		if h, err := two.accept(script{in: bytes.NewReader(b)}); err == nil {
 			t.Fatalf("accepted %+v", h)
 		}
 		one := party{cluster: "c", node: 1, secret: testSecret, random: zeros{}}
-		if w, err := one.dial(script{bytes.NewReader(b), io.Discard}, roleControl, 2); err == nil {
+		if w, err := one.dial(script{in: bytes.NewReader(b)}, roleControl, 2); err == nil {
 			t.Fatalf("believed %+v", w)
 		}
 		if len(b) >= helloSize {

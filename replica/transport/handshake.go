@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"log/slog"
+	"net"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -20,6 +21,8 @@ import (
 //	                         from i32 | to i32 | incarnation u64 | nonce 32 | sum u32
 //	welcome  who accepted    magic | version u8 | status u8 | flags u8 | 0 | node i32 | incarnation u64 |
 //	                         nonce 32 | sum u32
+//	wish     who dialled     u8, 1 to ask for TLS; only from version 13, with a secret and without configured TLS.
+//	                         If the wish or the welcome's flag 2 asks for it, TLS starts here (encrypt.go).
 //	proof    who dialled     HMAC-SHA256(secret, "dial" label, hello, welcome, channel)
 //	verdict  who accepted    status u8 | HMAC-SHA256(secret, "accept" label, hello, welcome, channel)
 //
@@ -34,7 +37,8 @@ const (
 	proofSize   = sha256.Size
 	verdictSize = 1 + proofSize
 
-	flagSecret = 1
+	flagSecret  = 1
+	flagEncrypt = 2 // of a welcome
 
 	labelDial   = "sluice peer dial 1\x00"
 	labelAccept = "sluice peer accept 1\x00"
@@ -170,6 +174,7 @@ type welcome struct {
 	Version     uint8
 	Status      refusal
 	Secret      bool
+	Encrypt     bool
 	Node        kafkaproto.NodeID
 	Incarnation uint64
 	Nonce       [nonceSize]byte
@@ -182,6 +187,9 @@ func (w *welcome) encode() [welcomeSize]byte {
 	if w.Secret {
 		b[6] = flagSecret
 	}
+	if w.Encrypt {
+		b[6] |= flagEncrypt
+	}
 	binary.BigEndian.PutUint32(b[8:], uint32(w.Node))
 	binary.BigEndian.PutUint64(b[12:], w.Incarnation)
 	copy(b[20:], w.Nonce[:])
@@ -190,10 +198,10 @@ func (w *welcome) encode() [welcomeSize]byte {
 }
 
 func parseWelcome(b *[welcomeSize]byte) (w welcome, err error) {
-	if [4]byte(b[:4]) != handshakeMagic || !sumHolds(b[:]) || b[6] > flagSecret || b[7] != 0 {
+	if [4]byte(b[:4]) != handshakeMagic || !sumHolds(b[:]) || b[6] > flagSecret|flagEncrypt || b[7] != 0 {
 		return welcome{}, errNoHandshake
 	}
-	return welcome{Version: b[4], Status: refusal(b[5]), Secret: b[6] == flagSecret,
+	return welcome{Version: b[4], Status: refusal(b[5]), Secret: b[6]&flagSecret != 0, Encrypt: b[6]&flagEncrypt != 0,
 		Node:        kafkaproto.NodeID(binary.BigEndian.Uint32(b[8:])),
 		Incarnation: binary.BigEndian.Uint64(b[12:]), Nonce: [nonceSize]byte(b[20:])}, nil
 }
@@ -238,10 +246,14 @@ type party struct {
 	check func(compare func() bool) bool
 	// secretOptional lets the accepting side take a node without a secret, although it has one.
 	secretOptional bool
+
+	clearTextPolicy
+	// encrypted is set by a handshake that has negotiated TLS. It replaces the connection.
+	encrypted net.Conn
 }
 
 // dial is the handshake of who dialled. It gives the other side's number and incarnation.
-func (p *party) dial(c io.ReadWriter, r role, to kafkaproto.NodeID) (welcome, error) {
+func (p *party) dial(c net.Conn, r role, to kafkaproto.NodeID) (welcome, error) {
 	h := hello{Version: handshakeVersion(), Role: r, Secret: len(p.secret) > 0, Cluster: p.cluster, From: p.node,
 		To: to, Incarnation: p.incarnation}
 	if _, err := io.ReadFull(p.random, h.Nonce[:]); err != nil {
@@ -263,12 +275,15 @@ func (p *party) dial(c io.ReadWriter, r role, to kafkaproto.NodeID) (welcome, er
 		return w, fmt.Errorf("node %d: %w", w.Node, refusedRelease)
 	case w.Status != refusedNothing:
 		return w, fmt.Errorf("node %d: %w", w.Node, w.Status)
-	case w.Version > handshakeVersion(), r != roleJoin && feature.Level(w.Version) < p.level:
+	case w.Version > handshakeVersion(), r != roleJoin && feature.Level(w.Version) < p.level, p.downgraded(w.Version):
 		return w, refusedVersion
 	case w.Secret != h.Secret:
 		return w, refusedSecret
 	case r != roleJoin && w.Node != to:
 		return w, refusedNode
+	}
+	if c, err = p.encryptDialled(c, &w); err != nil {
+		return w, err
 	}
 	proof := prove(p.secret, labelDial, &hb, &wb, p.channel)
 	if _, err := c.Write(proof[:]); err != nil {
@@ -290,7 +305,7 @@ func (p *party) dial(c io.ReadWriter, r role, to kafkaproto.NodeID) (welcome, er
 
 // accept is the handshake of who accepted. Without error the other side is a member of the cluster
 // (or a node that wants to be, with roleJoin) that holds the secret, if there is one.
-func (p *party) accept(c io.ReadWriter) (hello, error) {
+func (p *party) accept(c net.Conn) (hello, error) {
 	var hb [helloSize]byte
 	// The magic alone first: who speaks something else is told from who is slow.
 	if _, err := io.ReadFull(c, hb[:4]); err != nil {
@@ -312,6 +327,7 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 	judged := p.judge(&h)
 	w := welcome{Version: min(h.Version, handshakeVersion()), Status: judged.onWire(), Secret: len(p.secret) > 0,
 		Node: p.node, Incarnation: p.incarnation}
+	w.Encrypt = p.encrypt && p.negotiates(w.Version)
 	if _, err := io.ReadFull(p.random, w.Nonce[:]); err != nil {
 		return hello{}, err
 	}
@@ -321,6 +337,9 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 	}
 	if judged != refusedNothing {
 		return h, fmt.Errorf("node %d of cluster %q: %w", h.From, h.Cluster, judged)
+	}
+	if c, err = p.encryptAccepted(c, &w); err != nil {
+		return h, err
 	}
 	var proof [proofSize]byte
 	if _, err := io.ReadFull(c, proof[:]); err != nil {
@@ -361,6 +380,8 @@ func (p *party) judge(h *hello) refusal {
 		return refusedRelease
 	case h.Secret != (len(p.secret) > 0):
 		return refusedSecret
+	case p.downgraded(h.Version):
+		return refusedVersion
 	case h.Role == roleJoin:
 		return refusedNothing
 	case p.cluster == "":

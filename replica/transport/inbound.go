@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -35,6 +36,8 @@ type inbound struct {
 
 	turn     chan struct{} // a semaphore that the handshakes of one host share
 	security *Options      // the configuration that admitted the peer
+	// certified is the state of configured TLS. It is nil for negotiated TLS, whose certificate means nothing.
+	certified *tls.ConnectionState
 
 	traffic *traffic // of the node; of one without a number nobody asks
 

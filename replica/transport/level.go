@@ -20,6 +20,7 @@ func (t *TCP) raiseLevelLocked(peers map[kafkaproto.NodeID]Peer) {
 	for _, p := range peers {
 		t.mu.level = max(t.mu.level, p.Level)
 	}
+	t.clearText.tighten(clearTextPolicy{noOlderRelease: t.mu.level >= encryptionLevel})
 	for key, in := range t.mu.inbound {
 		if key.role != roleJoin && in.level < t.mu.level {
 			in.close()

@@ -28,6 +28,9 @@ func dialAsOldest(t *testing.T, to *TCP, r role) (net.Conn, refusal) {
 	var verdict [verdictSize]byte
 	conn.Write(h[:])
 	io.ReadFull(conn, w[:])
+	if got, _ := parseWelcome(&w); got.Status != refusedNothing {
+		return conn, got.Status
+	}
 	proof := prove(testSecret, labelDial, &h, &w, nil)
 	conn.Write(proof[:])
 	if _, err := io.ReadFull(conn, verdict[:]); err != nil {
@@ -90,23 +93,15 @@ func TestOldReleaseCannotDial(t *testing.T) {
 }
 
 func TestOldReleaseIsNotDialled(t *testing.T) {
-	old := listen(t)
-	go func() {
-		for {
-			conn, err := old.Accept()
-			if err != nil {
-				return
-			}
-			io.CopyN(io.Discard, conn, helloSize)
-			w := (&welcome{Version: uint8(feature.Level11), Secret: true, Node: 2}).encode()
-			conn.Write(w[:])
-			conn.Close()
-		}
-	}()
+	old := serveEach(t, func(conn net.Conn) {
+		io.CopyN(io.Discard, conn, helloSize)
+		w := (&welcome{Version: uint8(feature.Level11), Secret: true, Node: 2}).encode()
+		conn.Write(w[:])
+	})
 
 	for name, dial := range map[string]func(*TCP){
-		"member": func(n *TCP) { n.SetPeers(map[kafkaproto.NodeID]Peer{2: {Addr: old.Addr().String()}}) },
-		"join":   func(n *TCP) { n.CallAddr(t.Context(), old.Addr().String(), 1, nil) },
+		"member": func(n *TCP) { n.SetPeers(map[kafkaproto.NodeID]Peer{2: {Addr: old}}) },
+		"join":   func(n *TCP) { n.CallAddr(t.Context(), old, 1, nil) },
 	} {
 		log := &logs{}
 		dial(startNode(t, 1, &recorder{}, logTo(log)))

@@ -235,6 +235,7 @@ func (l *link) attempt(session context.Context) {
 		l.failed(err)
 		return
 	}
+	defer t.clearText.watch(conn, w.Secret, w.Version)()
 	if l.role != roleControl {
 		l.settle(nil)
 		err = l.serve(session, conn)
@@ -243,7 +244,7 @@ func (l *link) attempt(session context.Context) {
 	}
 	session, end := context.WithCancel(session)
 	defer end()
-	t.opt.Logger.Info("peer is up", "node", l.p.id, "addr", l.p.address(), "incarnation", w.Incarnation)
+	t.opt.Logger.Info("peer is up", "node", l.p.id, "addr", l.p.address(), "incarnation", w.Incarnation, "encrypted", isEncrypted(conn))
 	for _, other := range l.p.links {
 		other.settle(nil)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
@@ -65,6 +66,11 @@ type Options struct {
 	// is accepted, and they are tried in turn if a dialled node rejects this one. Only their fields from Secret to
 	// LoopbackOnly count.
 	Alternates []Options
+	// Encrypt asks for TLS on each connection that a secret authenticates and that has no configured TLS. Either side's
+	// wish is enough. A release before 0.13 stays in clear text, and is rejected once level 13 is finalized.
+	Encrypt bool
+	// RecordedLevel is the finalized feature level that the data directory knows, or 0. It applies that rule before SetPeers.
+	RecordedLevel feature.Level
 	// FailureDelay, up to 500 ms, is the least time between a wrong proof and the next check of a proof from its address.
 	FailureDelay time.Duration
 	// OnRejected, if set, is called for each accepted connection that fails to authenticate.

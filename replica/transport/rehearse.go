@@ -18,6 +18,7 @@ func (t *TCP) Rehearse(ctx context.Context, o Options, node kafkaproto.NodeID, a
 	}
 	own, restarted := t.party(), &TCP{opt: o}
 	restarted.mu.cluster, restarted.mu.node = own.cluster, own.node
+	restarted.clearText.tighten(own.clearTextPolicy)
 	for range 2 { // A node that stops also closes a connection without a response.
 		var conn net.Conn
 		if conn, _, err = restarted.connect(ctx, &target{addr: addr}, roleJoin, node); err == nil {

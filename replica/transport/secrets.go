@@ -105,6 +105,9 @@ func (t *TCP) connectWith(parent context.Context, at *target, r role, to kafkapr
 	if err == nil {
 		w, err = p.dial(conn, r, to)
 	}
+	if p.encrypted != nil {
+		conn = p.encrypted
+	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}

@@ -41,12 +41,11 @@ func (c replayConn) Read(b []byte) (int, error) { return c.r.Read(b) }
 type acceptance struct {
 	in         *inbound
 	candidates []*Options // that the connection may still satisfy
-	state      *tls.ConnectionState
-	denied     error // why its certificate was rejected
+	denied     error      // why its certificate was rejected
 }
 
 // secure adds TLS if the peer asks for it, and prepares p. It returns the stream on which the handshake continues.
-func (a *acceptance) secure(p *party) (io.ReadWriter, error) {
+func (a *acceptance) secure(p *party) (net.Conn, error) {
 	in := a.in
 	in.conn, a.candidates = in.raw, in.t.opt.securities()
 	if _, ok := in.raw.RemoteAddr().(*net.TCPAddr); ok {
@@ -71,9 +70,9 @@ func (a *acceptance) secure(p *party) (io.ReadWriter, error) {
 		if a.denied = c.HandshakeContext(in.ctx); a.denied != nil {
 			return nil, fmt.Errorf("TLS: %w", a.denied)
 		}
-		in.conn, stream, a.state = c, c, new(c.ConnectionState())
+		in.conn, stream, in.certified = c, c, new(c.ConnectionState())
 		var err error
-		if p.channel, err = a.state.ExportKeyingMaterial(channelLabel, nil, 32); err != nil {
+		if p.channel, err = in.certified.ExportKeyingMaterial(channelLabel, nil, 32); err != nil {
 			return nil, err
 		}
 	}
@@ -128,12 +127,12 @@ func (a *acceptance) admit(h *hello, proven []byte) refusal {
 		if !bytes.Equal(s.Secret, proven) && !slices.ContainsFunc(s.OtherSecrets, func(o []byte) bool { return bytes.Equal(o, proven) }) {
 			continue
 		}
-		if a.denied = nil; a.state != nil {
+		if a.denied = nil; a.in.certified != nil {
 			if len(a.candidates) > 1 {
-				a.denied = s.verifyClient(a.state.PeerCertificates)
+				a.denied = s.verifyClient(a.in.certified.PeerCertificates)
 			}
 			if a.denied == nil {
-				a.denied = s.admit(*a.state, h.From, a.in.raw.RemoteAddr())
+				a.denied = s.admit(*a.in.certified, h.From, a.in.raw.RemoteAddr())
 			}
 		}
 		if a.denied == nil {

@@ -37,6 +37,8 @@ type TCP struct {
 	locator  locator
 	secrets  dialSecrets
 
+	clearText clearTextConns
+
 	mu struct {
 		sync.Mutex
 		cluster string
@@ -79,6 +81,7 @@ func NewTCP(opt Options) (*TCP, error) {
 	t.SetStreamRate(opt.StreamRate)
 	t.dropped.wake = make(chan struct{}, 1)
 	t.strays.clock = opt.Clock
+	t.clearText.tighten(clearTextPolicy{encrypt: opt.Encrypt, noOlderRelease: opt.RecordedLevel >= encryptionLevel})
 	t.locator.seeds = map[string]seedState{}
 	t.mu.cluster, t.mu.node = opt.ClusterID, opt.Node
 	t.mu.peers = map[kafkaproto.NodeID]*peer{}
@@ -124,7 +127,7 @@ func (t *TCP) party() party {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return party{cluster: t.mu.cluster, node: t.mu.node, incarnation: t.opt.Incarnation, secret: t.opt.Secret,
-		others: t.opt.OtherSecrets, random: t.opt.random, level: t.mu.level}
+		others: t.opt.OtherSecrets, random: t.opt.random, level: t.mu.level, clearTextPolicy: t.clearText.current()}
 }
 
 // SetPeers is Transport's. This node itself may be among the peers; it is left out.

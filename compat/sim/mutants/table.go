@@ -1,5 +1,7 @@
 package main
 
+import "slices"
+
 // mutant is one bug: in file, the only place with the text old gets the text new.
 type mutant struct {
 	name, file, old, new string
@@ -370,4 +372,4 @@ var mutants = append([]mutant{
 		"records.Recheck()", "nil", pairs("alone/byte")},
 	{"a standby takes the settings of any one source broker", "cmd/sluice/internal/features/mirror/agreement.go",
 		"min(2, len(brokers))", "1", direct("cmd/sluice/internal/features/mirror", "TestSettingsNeedTwoBrokers")},
-}, kerberosMutants...)
+}, slices.Concat(kerberosMutants, peerMutants)...)
