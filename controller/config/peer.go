@@ -176,7 +176,9 @@ func (s *Static) checkPeers() ([]Warning, error) {
 	add := func(key, format string, args ...any) {
 		warnings = append(warnings, Warning{Key: key, Text: fmt.Sprintf(format, args...)})
 	}
-	if strings.HasPrefix(p.Listener.Protocol, "SASL") && p.SASL == nil {
+	// Sluice's own peer settings leave no doubt about the port and the credentials.
+	chosen := p.From == "sluice.peer.listener" && p.SecretFile != ""
+	if strings.HasPrefix(p.Listener.Protocol, "SASL") && p.SASL == nil && !chosen {
 		by := "their certificates"
 		if p.SecretFile != "" {
 			by = "the secret of sluice.peer.secret.file"
@@ -184,7 +186,7 @@ func (s *Static) checkPeers() ([]Warning, error) {
 		add("controller.listener.names", "SASL is not used between brokers: they authenticate with %s", by)
 	}
 	_, shared := s.InterBrokerListener()
-	if _, name := s.interBroker(); name != "" && name != p.Listener.Name && !shared && !s.IsDedicatedController() {
+	if _, name := s.interBroker(); name != "" && name != p.Listener.Name && !shared && !chosen && !s.IsDedicatedController() {
 		add("inter.broker.listener.name", "brokers replicate over %s: %s serves only clients", s.describePeerListener(p), name)
 	}
 	// Kafka's stock server.properties has these at 1, for a broker that is alone.

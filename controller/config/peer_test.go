@@ -85,3 +85,19 @@ func TestPeer(t *testing.T) {
 		})
 	}
 }
+
+func TestVerifiedPeersCauseNoWarning(t *testing.T) {
+	_, warnings, err := NewStatic(Layer{Name: "file", Values: map[string]string{
+		"sluice.seeds": "a:9093,b:9093", "sluice.peer.listener": ":9093", "sluice.peer.secret.file": "/s",
+		"listeners": "SASL_SSL://:9092", "inter.broker.listener.name": "SASL_SSL", "ssl.keystore.location": "/k.pem",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, w := range warnings {
+		if w.Key == "controller.listener.names" || w.Key == "inter.broker.listener.name" {
+			t.Error(w.Text)
+		}
+	}
+}
