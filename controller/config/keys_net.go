@@ -78,7 +78,7 @@ var netKeys = []Key{
 	},
 	{
 		Name: "inter.broker.listener.name", Type: String, Null: true,
-		Doc: "Replication uses the controller listener, which is encrypted if the listener named here is.",
+		Doc: "Replication uses the controller listener, whose peers verify certificates if the listener named here has TLS.",
 	},
 	{
 		Name: "listener.security.protocol.map", Type: String, Update: PerBroker, FeatureLevel: 5,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // MarkCorrupt takes the log offline because of evidence from outside the store that it has lost data.
@@ -19,6 +20,9 @@ func (l *Log) Withhold(cause error) { l.goOfflineAt(slog.LevelDebug, kafkaproto.
 
 // RecordedLevel returns the feature level that RaiseFormat has recorded.
 func (s *Store) RecordedLevel() (feature.Level, error) { return readFormat(s.fs, s.o.Dir) }
+
+// RecordedLevel is Store.RecordedLevel for a directory that is not open.
+func RecordedLevel(fsys vfs.FS, dir string) (feature.Level, error) { return readFormat(fsys, dir) }
 
 // ReplaceLogs is ReplaceLog for many logs, which share the syncs.
 func (s *Store) ReplaceLogs(ids ...kafkaproto.PartitionID) error {

@@ -36,6 +36,7 @@ type keyring struct {
 
 	mu        sync.Mutex
 	listeners []listenerKeys
+	opened    func() // may be nil
 }
 
 type listenerKeys struct {
@@ -66,7 +67,17 @@ func (k *keyring) open(name string, settings func(*config.Layers) config.TLS) (*
 	defer k.mu.Unlock()
 	k.listeners = append(k.listeners, l)
 	k.until(l.removed, func() { k.refresh(l, false) })
+	if k.opened != nil {
+		k.opened()
+	}
 	return source, nil
+}
+
+// onOpen has f called before each later TLS listener opens. It must not call the keyring.
+func (k *keyring) onOpen(f func()) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.opened = f
 }
 
 // remove stops watching a listener's key material.

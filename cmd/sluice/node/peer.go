@@ -18,12 +18,14 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
 // listenForPeers opens the way to the other brokers. Unless all of them are on this machine it takes a
 // secret or mutual TLS (ruling 22).
-func (n *Node) listenForPeers(c *cluster) error {
+func (n *Node) listenForPeers(c *cluster, fsys vfs.FS) error {
 	p, err := n.o.Static.Peer()
 	if err != nil {
 		return err
@@ -37,6 +39,9 @@ func (n *Node) listenForPeers(c *cluster) error {
 		actor := audit.Actor{Addr: addr.Addr().Unmap(), Listener: cmp.Or(c.shared.listener.Name, l.Name), Request: "peer connection"}
 		n.audit.AuthenticationFailed(actor, "peer", reason.Error())
 	}
+	// A dedicated controller cannot tell whether clients use TLS before it has the metadata, which holds their credentials.
+	o.Encrypt = n.o.Static.UsesTLS() || n.o.Static.IsDedicatedController()
+	o.RecordedLevel, _ = store.RecordedLevel(fsys, n.o.Dir) // A new directory has none, and the store reports any other error.
 	c.sharePort(&o)
 	c.tcp, err = transport.NewTCP(o)
 	if errors.Is(err, transport.ErrUnguarded) {
@@ -45,6 +50,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 	if err != nil {
 		return fmt.Errorf("listen for other brokers on %s: %w", o.Listen, err)
 	}
+	n.keys.onOpen(c.tcp.Encrypt) // A TLS listener can be added without a restart.
 	c.byPrincipal = o.Authorize != nil
 	if c.byPrincipal || len(o.Alternates) > 0 && o.Alternates[0].Authorize != nil {
 		n.keys.periodically(c.tcp.Reauthorize)
@@ -63,7 +69,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 		c.peer = certifiedAddress(c.peer, o.TLS.Certificates[0].Leaf, l.Host, n.config.Broker().Advertised)
 	}
 	n.o.Logger.Info("listening for other brokers", "addr", c.tcp.Addr().String(), "advertised", c.peer,
-		"secret", p.SecretFile != "", "sasl", p.SecretFile == "" && len(o.Secret) > 0, "tls", o.TLS != nil)
+		"secret", p.SecretFile != "", "sasl", p.SecretFile == "" && len(o.Secret) > 0, "tls", o.TLS != nil || (o.Encrypt && len(o.Secret) > 0))
 	if c.shared.isClient {
 		l.Port = 0 // The advertised port of a client listener may be forwarded.
 	}
