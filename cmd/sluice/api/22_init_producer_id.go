@@ -57,6 +57,12 @@ func (b *Broker) initProducerID(r *Request) {
 		req.TransactionalID == nil && (twoPhase.Enable2PC || twoPhase.KeepPreparedTxn):
 		refuse(kerr.InvalidRequest)
 	case req.TransactionalID == nil:
+		if delegated, ok := r.Conn.NetConn().(delegatedConn); ok {
+			if idle, found := delegated.IdleProducer(); found {
+				answer(idle, coordinator.None, nil)
+				return
+			}
+		}
 		b.PIDs.Draw(func(id kafkaproto.ProducerID, err error) {
 			if err != nil {
 				b.Log.Error("failed to allocate a producer id; the client will retry", "error", err)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -12,6 +13,8 @@ type delegatedConn interface {
 	Identity() authn.Identity
 	// Endpoint returns the address by which the connection's client reaches a broker.
 	Endpoint(kafkaproto.NodeID) meta.Endpoint
+	// IdleProducer returns a producer id that the caller has used before, with an unused epoch.
+	IdleProducer() (p coord.Producer, found bool)
 }
 
 // ownAddress returns the address of this broker for the client of a connection.

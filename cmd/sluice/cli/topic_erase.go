@@ -207,8 +207,8 @@ func (e *env) writeTombstones(ctx context.Context, t *erasure.Check, o *topicEra
 		return false, err
 	}
 	if err := e.timed(func(ctx context.Context) error {
-		return records.ProduceAll(ctx, t.Client, all, records.Delivery{Idempotent: true})
-	}); service.KindOf(err) == service.Denied { // An idempotent producer without Write is denied on the cluster.
+		return records.ProduceAll(ctx, t.Client, all, records.Delivery{})
+	}); service.KindOf(err) == service.Denied {
 		return false, fmt.Errorf("tombstones need the Write permission on topic %s: %w", t.Name, err)
 	} else if err != nil {
 		return false, err

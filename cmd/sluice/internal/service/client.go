@@ -28,6 +28,8 @@ type Client struct {
 	// Options reach the same cluster as the same principal, without joining a group or using a transactional id.
 	Options []kgo.Opt
 	Style   Style
+	// ReleaseProducer, if set, takes the id and the last epoch of a producer that has finished, for a later one to reuse.
+	ReleaseProducer func(id int64, epoch int16)
 }
 
 // Open returns a client, which the caller must close.

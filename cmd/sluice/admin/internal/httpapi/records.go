@@ -39,7 +39,7 @@ type newRecords struct {
 	ValueSchema    string            `json:"value_schema"`
 	KeyMessage     string            `json:"key_message"`
 	ValueMessage   string            `json:"value_message"`
-	Idempotent     bool              `json:"idempotent"`
+	Idempotent     bool              `json:"idempotent"` // ignored, because every write is
 }
 
 type newRecord struct {
@@ -91,7 +91,7 @@ func produceRecords(ctx context.Context, c *service.Client, r *Request) ([]produ
 	if err := memory.HoldFrom(ctx).Grow(2 * size); err != nil {
 		return nil, err
 	}
-	if err := records.ProduceAll(ctx, c, all, records.Delivery{Idempotent: body.Idempotent, DryRun: r.dryRun}); err != nil || r.dryRun {
+	if err := records.ProduceAll(ctx, c, all, records.Delivery{DryRun: r.dryRun}); err != nil || r.dryRun {
 		return []producedRecord{}, err
 	}
 	r.Status = http.StatusCreated

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -40,7 +41,8 @@ type Gateway struct {
 	// Address is the host:port that a single-node broker reports.
 	Address string
 
-	lanes sync.Map // of lane to chan struct{}
+	lanes     sync.Map // of lane to chan struct{}
+	producers idleProducers
 }
 
 // Connect returns a client that the caller must close. It is cheap enough to be called for each HTTP request.
@@ -52,9 +54,17 @@ func (g *Gateway) Connect(caller Caller) (*service.Client, error) {
 			return nil, service.Codef(service.Unavailable, kerr.UnsupportedVersion, "%s", *kafkaproto.Message(err))
 		}
 	}
-	return service.Open(kgo.SeedBrokers(hostPort(g.endpoints()[g.Broker.NodeID])), kgo.ClientID("sluice-http"),
+	client, err := service.Open(kgo.SeedBrokers(hostPort(g.endpoints()[g.Broker.NodeID])), kgo.ClientID("sluice-http"),
 		kgo.DisableClientMetrics(), kgo.DisableFetchSessions(), kgo.MetadataMinAge(250*time.Millisecond),
 		kgo.Dialer(func(_ context.Context, _, address string) (net.Conn, error) { return g.dial(caller, address) }))
+	if err != nil {
+		return nil, err
+	}
+
+	client.ReleaseProducer = func(id int64, epoch int16) {
+		g.producers.put(caller.Principal.String(), coord.Producer{ID: kafkaproto.ProducerID(id), Epoch: kafkaproto.ProducerEpoch(epoch)})
+	}
+	return client, nil
 }
 
 func (g *Gateway) dial(caller Caller, address string) (net.Conn, error) {
@@ -117,6 +127,10 @@ func (c *serverConn) RemoteAddr() net.Addr {
 
 func (c *serverConn) Identity() authn.Identity {
 	return authn.Identity{Principal: c.caller.Principal, Expires: c.caller.Expires}
+}
+
+func (c *serverConn) IdleProducer() (coord.Producer, bool) {
+	return c.gateway.producers.take(c.caller.Principal.String())
 }
 
 func (c *serverConn) Endpoint(node kafkaproto.NodeID) meta.Endpoint {

@@ -24,19 +24,17 @@ const PolicyCauses = "the topic is read-only, or a limit on producers or topics 
 
 // Delivery selects how ProduceAll sends.
 type Delivery struct {
-	// Idempotent prevents duplicates after a retry. It adds a producer to the state of each partition.
-	Idempotent bool
 	// DryRun only checks that the topic and the partitions exist.
 	DryRun bool
 }
 
-// Produce writes one record with ProduceAll, idempotently.
+// Produce writes one record with ProduceAll.
 func Produce(ctx context.Context, c *service.Client, r *kgo.Record) error {
-	return ProduceAll(ctx, c, []*kgo.Record{r}, Delivery{Idempotent: true})
+	return ProduceAll(ctx, c, []*kgo.Record{r}, Delivery{})
 }
 
 // ProduceAll writes records to one existing topic and sets their partitions and offsets. The partition -1 is chosen by
-// key. The write is not atomic: an error lists the records that were written, and those that may have been.
+// key. A retry stores no record twice. The write is not atomic: an error lists the records that were written, and those that may have been.
 func ProduceAll(ctx context.Context, c *service.Client, all []*kgo.Record, d Delivery) error {
 	topic := all[0].Topic
 	details, err := c.Topics(ctx, topic)
@@ -52,9 +50,6 @@ func ProduceAll(ctx context.Context, c *service.Client, all []*kgo.Record, d Del
 		return nil
 	}
 	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.MetadataMinAge(250 * time.Millisecond), kgo.RecordPartitioner(partitioner{})}
-	if !d.Idempotent {
-		opts = append(opts, kgo.DisableIdempotentWrite())
-	}
 	var rejections Rejections
 	if dial, ok := c.OptValue(kgo.Dialer).(Dial); ok {
 		opts = append(opts, rejections.Dialer(dial))
@@ -64,7 +59,19 @@ func ProduceAll(ctx context.Context, c *service.Client, all []*kgo.Record, d Del
 		return err
 	}
 	defer producer.Close()
+
+	// Before its first Metadata request a client asks its seed, which is the broker that keeps the released ids.
+	// The producer retries other errors itself.
+	if _, _, err := producer.ProducerID(ctx); errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return service.Explain("produce to "+topic, kerr.TopicAuthorizationFailed, "the Write permission is missing")
+	}
 	errs := send(ctx, producer.Client, all)
+	if c.ReleaseProducer != nil && ctx.Err() == nil { // Otherwise a record may be in flight, and raise the epoch.
+		if id, epoch, err := producer.ProducerID(ctx); err == nil {
+			c.ReleaseProducer(id, epoch)
+		}
+	}
+
 	first := slices.IndexFunc(errs, func(err error) bool { return err != nil })
 	if first < 0 {
 		return nil
