@@ -199,7 +199,7 @@ func (c aclCluster) testFilterAuthor() {
 	c.sluice("admin", 0, "share_filter fax User:admin running", "acl authors --group fax")
 }
 
-// testSessionOfDeletedUser creates a view on a connection that has outlived its SCRAM user.
+// testSessionOfDeletedUser tries to create a view on a connection whose SCRAM user has been deleted.
 func (c aclCluster) testSessionOfDeletedUser() {
 	leader := c.topic("keys")
 	c.sluice("admin", 0, "", "user create leaver")
@@ -216,12 +216,11 @@ func (c aclCluster) testSessionOfDeletedUser() {
 	create.Topics = []kmsg.CreateTopicsRequestTopic{{
 		Topic: "keys-all", NumPartitions: -1, ReplicationFactor: -1, Configs: topicConfigs([]string{"view.source=keys", "view.filter=offset >= 0"}),
 	}}
-	resp, err := create.RequestWith(c.t.Context(), session)
-	failOn(c.t, err)
-	failOn(c.t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	if resp, err := create.RequestWith(c.t.Context(), session); err == nil {
+		c.t.Errorf("the session of a deleted user got %+v", resp)
+	}
 	c.settle()
-	c.sluice("admin", 0, `its author "User:leaver" is a deleted user`, "acl authors --topic keys-all")
-	c.as("admin", leader).expect(c.fetch("keys-all"), kerr.TopicAuthorizationFailed)
+	c.as("admin", leader).expect(c.fetch("keys-all"), kerr.UnknownTopicOrPartition)
 }
 
 // rejectFirst has a worker reject the first record of a topic, in the group of the same name.

@@ -156,10 +156,11 @@ func TestCredentialsSurviveFailover(t *testing.T) {
 			}
 		}
 		controller := conns[0].call(&kmsg.MetadataRequest{Version: 1}).(*kmsg.MetadataResponse).ControllerID
+		deleter := awaitLogin(t, brokers[controller%3].Address(), owner, true) // The deletion ends admin's sessions.
 		brokers[controller-1].Kill()
 		deletion := &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "admin", Mechanism: 1}}}
 		site.Poll(t, "the outcome of the deletion", func() bool {
-			code := conns[controller%3].call(deletion).(*kmsg.AlterUserSCRAMCredentialsResponse).Results[0].ErrorCode
+			code := deleter.call(deletion).(*kmsg.AlterUserSCRAMCredentialsResponse).Results[0].ErrorCode
 			return !kerr.IsRetriable(kerr.ErrorForCode(code))
 		})
 		for _, b := range brokers {

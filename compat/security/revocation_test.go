@@ -31,7 +31,7 @@ const (
 )
 
 // ends are the times in the manual's table. The test makes each a step later than the one before.
-var ends = []string{"at once", "token expires", "session ends", "delegation token expires", "re-authentication", "never"}
+var ends = []string{"at once", "token expires", "session ends", "delegation token expires", "never"}
 
 const (
 	endStep = 30 * time.Second
@@ -230,8 +230,7 @@ func cellsOfManual(s signOnSite, source *site.Site) (all []*holder) {
 func TestRevocation(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ms := func(steps time.Duration) string { return fmt.Sprint((steps * endStep).Milliseconds()) }
-		s := startSignOn(t, "sasl.oauthbearer.clock.skew.seconds=0", oidcPrefix+"session.ms="+ms(2), "delegation.token.expiry.time.ms="+ms(3),
-			"connections.max.reauth.ms="+ms(4))
+		s := startSignOn(t, "sasl.oauthbearer.clock.skew.seconds=0", oidcPrefix+"session.ms="+ms(2), "delegation.token.expiry.time.ms="+ms(3))
 		source := site.Start(t, 1)
 		all := cellsOfManual(s, source)
 		local, remote := s.Connect(kgo.SASL(plainLogin("admin"))), source.Connect()

@@ -108,6 +108,12 @@ func (i *Image) ScramCredentials(user string) []ScramCredential {
 // ScramUsers iterates over the credentials of each user, sorted by name.
 func (i *Image) ScramUsers() iter.Seq[[]ScramCredential] { return treeAll(i.credentials.scram) }
 
+// SharesCredentials reports whether no SCRAM credential or delegation token has changed since an earlier image. It may
+// also report a change where there is none.
+func (i *Image) SharesCredentials(earlier *Image) bool {
+	return i.credentials.scram.root == earlier.credentials.scram.root && i.credentials.tokens.root == earlier.credentials.tokens.root
+}
+
 // ScramSeed returns a random secret that all brokers share, or nil if the cluster never had a SCRAM credential.
 // Brokers derive the salts of unknown users from it, so that a login does not reveal whether a user exists.
 func (i *Image) ScramSeed() []byte { return i.credentials.seed }

@@ -112,6 +112,9 @@ var accessRules = map[kmsg.Key]accessRule{
 
 // authorize applies the rule of a request and reports whether the handler may run.
 func (b *Broker) authorize(r *Request) bool {
+	if r.rejectRevoked() {
+		return false
+	}
 	if b.Authorizer != nil && b.rejectBlocked(r) || b.Lease.Expired() && b.rejectStale(r) {
 		return false
 	}

@@ -41,9 +41,11 @@ const maxVersionRequests = 6
 // errBlocked marks a login that the authorizer has rejected and audited.
 var errBlocked = errors.New("blocked")
 
-// login is the authentication state of a connection. Only its reader uses the fields other than identity.
+// login is the authentication state of a connection. Only its reader uses the fields that are not atomic.
 type login struct {
 	identity atomic.Pointer[authn.Identity] // nil for an anonymous client
+	revoked  atomic.Bool                    // see Broker.EndRevokedSessions
+	revoking atomic.Bool                    // the request that started last can delete a login
 
 	state           loginState
 	mechanism       authn.Mechanism
@@ -226,6 +228,10 @@ func (b *Broker) completeLogin(r *Request, identity *authn.Identity) error {
 	outcome := authn.Succeeded
 	if l.identity.Swap(identity) != nil {
 		outcome = authn.Reauthenticated
+	}
+	if b.Authn.Revoked(r.Conn.Listener().Name, identity) { // EndRevokedSessions may have run before the identity was stored.
+		l.revoked.Store(true)
+		return errors.New(audit.DeletedLogin)
 	}
 	b.Logins.Add(r.Conn.Listener().Name, l.mechanism.Name, outcome)
 	r.Conn.SetMaxRequestBytes(b.Config.Broker().MaxRequestBytes)

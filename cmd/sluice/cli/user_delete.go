@@ -16,7 +16,7 @@ func (e *env) userDeleteCommand() *cobra.Command {
 		Use:     "delete USER...",
 		Aliases: []string{"rm"},
 		Short:   "Delete SCRAM users",
-		Long: `Open connections last until they must re-authenticate. The users' ACLs remain, and their delegation tokens are deleted.
+		Long: `The users' sessions end, and their delegation tokens are deleted. Their ACLs remain.
 The views, acked retention, dead letters and mirrors that run as these users stop; the command lists them first.`,
 		Example: `  sluice user delete alice                # prompts for confirmation
   sluice user delete alice bob --yes

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -45,6 +46,17 @@ func (n *Node) bootstrapUsers(ctx context.Context) error {
 	}
 	n.o.Logger.Info("sluice.bootstrap.scram has no effect: the cluster's first SCRAM users were already stored")
 	return nil
+}
+
+// watchCredentials ends the sessions of a user or delegation token before its deletion is confirmed.
+func (n *Node) watchCredentials(s *server.Server) {
+	n.controller.Subscribe(func(old, image *meta.Image) {
+		if image.SharesCredentials(old) {
+			return
+		}
+		n.authn.Observe(image)
+		n.broker.EndRevokedSessions(s.OpenConns())
+	})
 }
 
 // warnOfLockout logs why no client can log in, because no command could then ask the broker.

@@ -45,6 +45,7 @@ type clientListeners struct {
 	clustered func() bool
 	atStart   *config.Static
 	shared    sharedPort
+	reloaded  func() // is called when the logins may have changed
 
 	mu     sync.Mutex
 	server *server.Server // nil until start
@@ -119,6 +120,9 @@ func (c *clientListeners) reconcile() error {
 	if loginErr != nil {
 		c.log.Error("failed to apply the dynamic SASL settings; the previous settings stay in force until they are corrected",
 			"error", loginErr)
+	}
+	if c.reloaded != nil {
+		c.reloaded()
 	}
 	c.server.SetAcceptRate(int(layers.BrokerNumber(acceptRateKey)))
 	c.retry.reset()

@@ -46,6 +46,8 @@ func (n *Node) serve(ctx context.Context) error {
 	if n.cluster != nil {
 		shared = n.cluster.shared
 	}
+	n.watchCredentials(s)
+	n.listeners.reloaded = func() { n.broker.EndRevokedSessions(s.OpenConns()) }
 	n.listeners.startRetries(n.progress.Load().tasks, n.store.Jobs())
 	if err := n.listeners.start(s, shared); err != nil {
 		return errors.Join(err, s.Close())

@@ -69,7 +69,7 @@ func deleteUser(r *request) (*dialog, error) {
 			return nil, cmp.Or(err, service.Errorf(service.NotFound, "user %q does not exist", name))
 		}
 		c := &change{
-			warning: "User " + name + " will no longer be able to log in. The user's ACLs remain.", done: "Deleted user " + name + ".",
+			warning: "User " + name + " will be disconnected, and unable to log in. The user's ACLs remain.", done: "Deleted user " + name + ".",
 			effect: stoppedWork(r, nil, name),
 			apply:  func() error { return access.DeleteUser(r.ctx, r.client, found[0]) },
 		}

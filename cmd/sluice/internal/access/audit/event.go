@@ -25,6 +25,9 @@ type Actor struct {
 // Login is the Request of an actor whose credentials are valid, and who is about to be logged in.
 const Login = "login"
 
+// DeletedLogin is the reason of the denial that ends the session of a deleted user or delegation token.
+const DeletedLogin = "the user or delegation token of this session has been deleted"
+
 // Kind is the type of an event.
 type Kind string
 
@@ -76,6 +79,8 @@ func (e *event) decision() activity.Decision {
 		d.Kind, d.Code, d.Remedy = activity.LoginFailed, e.mechanism, e.loginRemedy()
 	case e.kind == Denial && e.operation != "":
 		d.Reason, d.Remedy = "the operation is not allowed", "run sluice acl explain, and grant the permission if the client needs it"
+	case e.kind == Denial && e.detail == DeletedLogin:
+		d.Remedy = "if the client should have access, give it other credentials"
 	case e.kind == Denial:
 		d.Remedy = "run sluice cluster health"
 	}

@@ -235,6 +235,7 @@ func (l *loader) mechanism(settings scope, m *Mechanism) error {
 			l.warn(settings, "sasl.jaas.config", "PLAIN has no users; add user_NAME=\"PASSWORD\" options to a PlainLoginModule in "+
 				settings.name("sasl.jaas.config")+" or in the JAAS file")
 		}
+		m.users = users
 		s.plain, m.Start = append(s.plain, users), func() Exchange { return users.step }
 	case OAuthBearer:
 		verifier, err := l.oauth(settings, entries)

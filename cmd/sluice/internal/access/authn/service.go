@@ -76,7 +76,8 @@ type Mechanism struct {
 	// Start begins a login.
 	Start func() Exchange
 
-	host string // of the Kerberos principal
+	host  string     // of the Kerberos principal
+	users plainUsers // of PLAIN
 }
 
 // Listener holds the authentication settings of a listener.
@@ -102,6 +103,7 @@ type Service struct {
 	hashing      *memory.Share // slots for password hashing and Kerberos
 	reloading    reloading
 	salts        atomic.Pointer[saltSurvey]
+	observed     atomic.Pointer[meta.Image] // see Observe
 
 	acceptsTickets bool              // a client listener has GSSAPI
 	replays        *kerberos.Replays // of all listeners, and kept by Reload
