@@ -18,6 +18,8 @@ type HTTP struct {
 	MonitoringListeners []string
 	// RegistryListeners serve the schema registry.
 	RegistryListeners []string
+	// ClearText has those of Listeners and RegistryListeners that are written with http://, which permits logins without TLS.
+	ClearText []string
 	// Transactions is local, all or none.
 	Transactions   string
 	AllowedHosts   []string
@@ -56,6 +58,11 @@ func (s *Static) HTTP() HTTP {
 		AllowAnonymous:      s.Get("sluice.http.allow.anonymous") == "true",
 		MappingListener:     httpsListener,
 		BasePath:            strings.TrimSuffix(s.Get("sluice.http.base.path"), "/"),
+	}
+	for _, item := range slices.Concat(splitList(s.Get("sluice.http.listeners")), splitList(s.Get(RegistryListenersKey))) {
+		if addr := httpAddr(item); addr != item {
+			h.ClearText = append(h.ClearText, addr)
+		}
 	}
 	if _, own := s.values[listenerPrefix(httpsListener)+"ssl.principal.mapping.rules"]; !own {
 		h.MappingListener, _ = s.httpsParent()

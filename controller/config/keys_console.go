@@ -8,8 +8,8 @@ var consoleKeys = []Key{
 	},
 	{
 		Name: "sluice.console.allow.remote", Type: Bool, Default: "false", Ours: true,
-		Doc: "Whether a broker that requires no login opens the console to other machines and published ports. Everyone who " +
-			"reaches it can then read records and make changes as User:ANONYMOUS.",
+		Doc: "Whether a broker that requires no login opens the console to other machines and published ports, and /api/v1 " +
+			"to a proxy on its own machine. Everyone who reaches them can then read records and make changes as User:ANONYMOUS.",
 	},
 	{
 		Name: "sluice.http.read.only", Type: Bool, Default: "false", Ours: true,

@@ -27,9 +27,10 @@ var tlsKeys = []Key{
 			"Four times as many may fail over all names. 0 means no limit.",
 	},
 	{
-		Name: "sluice.http.metrics", Type: String, Default: "all", Valid: oneOf("all", "authorized", "none"), Ours: true,
+		Name: "sluice.http.metrics", Type: String, Null: true, Valid: oneOf("all", "authorized", "none"), Ours: true,
 		Doc: "Who may use /metrics and /api/v1/safe-to-restart on sluice.http.listeners: 'all', callers with Describe on the " +
-			"cluster ('authorized'), or 'none'. The monitoring listeners stay open.",
+			"cluster ('authorized'), or 'none'. If unset, a broker with logins or ACLs authorizes callers from other machines. " +
+			"The monitoring listeners stay open.",
 	},
 	{
 		Name: "sluice.http.write.timeout.ms", Type: Int, Default: "30000", Valid: atLeast(0), Ours: true,

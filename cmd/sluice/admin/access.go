@@ -47,8 +47,16 @@ type Access struct {
 	MaxFailedLogins int
 	// AllowMissingCertificate is sluice.http.allow.missing.certificate.
 	AllowMissingCertificate bool
-	// Metrics is sluice.http.metrics; empty means all.
+	// Metrics is sluice.http.metrics; empty means unset.
 	Metrics string
+	// AllowRemote is sluice.console.allow.remote.
+	AllowRemote bool
+	// LoginsUseTLS is set if the Kafka listeners encrypt every login from another machine. An address without TLS then
+	// takes none, unless ClearText lists it.
+	LoginsUseTLS bool
+	ClearText    []string
+	// ContainerHost is the address from which the host reaches a published port. It is zero outside a container.
+	ContainerHost netip.Addr
 }
 
 // scope is a group of routes with the setting that exposes it.
@@ -61,6 +69,7 @@ type scope struct {
 type caller struct {
 	actor   audit.Actor
 	expires time.Time
+	login   authn.Identity
 	broker  *api.Broker
 }
 
@@ -106,12 +115,15 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 		return nil, rejected
 	case !id.Principal.IsZero():
 		c.actor.Principal, c.expires = effective(c.broker, id.Principal), id.Expires
+		c.login = id
+	case access.LoginRequired && s.exposesLogin(r): // Status 401 would ask for the password.
+		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials, and no TLS")
+		return nil, rejectf(http.StatusForbidden, kerr.SaslAuthenticationFailed, "authentication is required, but "+clearTextDenied)
 	case access.LoginRequired:
 		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials")
 		return nil, unauthorized("authentication is required: send %s, or set sluice.http.allow.anonymous=true on the broker", s.loginMethods())
-	case in.value != RecordsAll && !access.isLocal(r):
-		return nil, rejectf(http.StatusForbidden, in.denied, "anonymous callers must connect to localhost: log in, or set %s=all "+
-			"on the broker", in.setting)
+	case in.value != RecordsAll && !access.trustsAnonymous(r):
+		return nil, rejectf(http.StatusForbidden, in.denied, "%s, or set %s=all on the broker", localAdvice(r), in.setting)
 	}
 	if err := c.broker.Authorizer.Admit(c.actor); err != nil {
 		return nil, rejectf(http.StatusForbidden, kerr.ClusterAuthorizationFailed, "%v", err)
@@ -157,6 +169,9 @@ func (c *caller) mayDescribe(resource acl.Resource) bool {
 func (c *caller) find(ctx context.Context, q ask.Query) (*ask.Answer, error) {
 	if !c.expires.IsZero() && time.Now().After(c.expires) {
 		return nil, kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "the credentials have expired")
+	}
+	if c.broker.Authn.Revoked("", &c.login) {
+		return nil, kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "the user has been deleted")
 	}
 	name := q.Topic
 	if name == "" {

@@ -17,8 +17,6 @@ import (
 type Console struct {
 	// Decoder converts records for display. Server.Stop closes it.
 	Decoder *decode.Decoder
-	// AllowRemote is sluice.console.allow.remote.
-	AllowRemote bool
 }
 
 // consoleRoutes adds the console, and a root page that is its overview for browsers and a list of routes for other clients.
@@ -69,7 +67,7 @@ func (h consoleHost) Identify(r *http.Request) (console.User, error) {
 		return console.User{}, rejected.forConsole()
 	case !id.Principal.IsZero():
 		return console.User{Principal: id.Principal, Expires: id.Expires}, nil
-	case !a.LoginRequired && (a.isLocal(r) || h.s.o.Console.AllowRemote):
+	case !a.LoginRequired && (isLocal(r) || a.AllowRemote):
 		return console.User{Principal: authn.Anonymous}, nil
 	case a.SASL || a.SingleSignOn != nil:
 		return console.User{}, console.ErrLoginRequired
@@ -77,7 +75,7 @@ func (h consoleHost) Identify(r *http.Request) (console.User, error) {
 		return console.User{}, service.Errorf(service.Denied, "the console requires a client certificate on an https:// listener")
 	}
 	return console.User{}, service.Errorf(service.Denied,
-		"without authentication the console is available only on localhost; use an SSH tunnel, add a SASL listener and log in, "+
+		"without authentication the console is available only on localhost, without a proxy; use an SSH tunnel, add a SASL listener and log in, "+
 			"or set sluice.console.allow.remote=true")
 }
 
@@ -95,6 +93,14 @@ func (h consoleHost) LogIn(r *http.Request, c console.Credentials) (console.User
 	stamp := users.PasswordStamp(name)
 	id, rejected := h.s.logIn(r, src.Broker, credentials{"Form", name, c.Password})
 	return console.User{Principal: id.Principal, Revoked: func() bool { return users.PasswordStamp(name) != stamp }}, rejected.forConsole()
+}
+
+// CheckLogin implements console.Host.
+func (h consoleHost) CheckLogin(r *http.Request) error {
+	if h.s.exposesLogin(r) {
+		return service.Errorf(service.Denied, clearTextDenied)
+	}
+	return nil
 }
 
 // AcceptsTokens implements console.Host.

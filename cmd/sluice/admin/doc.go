@@ -15,8 +15,8 @@
 //	engine, member ──events──► Replication            but elections and replicas in sync
 //	other brokers ◄──MethodUnread──► collector        lags of partitions without a replica here
 //
-// Health and metrics need no login. Every other route calls Server.admit, which checks the host name and
-// authenticates the caller, and then asks the broker's authorizer (access.go, hosts.go, login.go). Package httpserver
+// Health and metrics need a login only from other machines (monitors.go). Every other route calls Server.admit, which checks the host name and
+// authenticates the caller, and then asks the broker's authorizer (access.go, hosts.go, origin.go, login.go). Package httpserver
 // limits the connections of all addresses. Server.Listen serves another API behind the same checks.
 //
 // Metric names are those that dashboards and alerts for Kafka ask for, where there is one; our own

@@ -34,12 +34,6 @@ func (a *Access) allowsHost(r *http.Request) bool {
 		r.TLS != nil && len(a.AllowedHosts) == 0
 }
 
-// isLocal reports whether a request comes from this machine. A local proxy forwards remote requests, so the name that
-// it uses counts as local only if the operator has listed it.
-func (a *Access) isLocal(r *http.Request) bool {
-	return loopback(r.RemoteAddr) && (loopback(hostOf(r)) || matchesHost(a.AllowedHosts, hostOf(r)))
-}
-
 // allowsHostOfProgram is allowsHost for scrapers, probes and serializers. They use names that the broker cannot know, so
 // without a list of allowed hosts the check applies only to browsers. A web page can change the value of Accept-Language
 // and the User-Agent, but a browser adds Accept-Language if the page leaves it out.

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -67,6 +68,10 @@ func (s *Server) listen(addrs []string, setting string, site httpserver.Site) (b
 			return bound, err
 		}
 		bound = append(bound, l)
+
+		if tcp, ok := l.(*net.TCPAddr); ok && slices.Contains(s.o.Access.ClearText, addr) {
+			s.clearTextPorts.Store(tcp.Port, true)
+		}
 	}
 	return bound, nil
 }

@@ -112,6 +112,10 @@ func (s *Server) lacksCertificate(r *http.Request, b *api.Broker) bool {
 
 // logIn verifies every password and token that arrives over HTTP.
 func (s *Server) logIn(r *http.Request, b *api.Broker, c credentials) (id authn.Identity, _ *rejection) {
+	if s.exposesLogin(r) {
+		rejected := rejectf(http.StatusForbidden, kerr.SaslAuthenticationFailed, clearTextDenied)
+		return id, failLogin(r, b, c.mechanism, fmt.Errorf("user %.80q: the credentials were sent without TLS", c.user), rejected)
+	}
 	if s.lacksCertificate(r, b) {
 		return id, failLogin(r, b, c.mechanism, errors.New("no client certificate"), unauthorized(certificateRequired))
 	}

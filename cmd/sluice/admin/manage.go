@@ -66,8 +66,8 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 	if c == nil {
 		return
 	}
-	if c.actor.Principal == authn.Anonymous && !s.o.Access.isLocal(r) {
-		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "anonymous callers must connect to localhost")
+	if c.actor.Principal == authn.Anonymous && !s.o.Access.trustsAnonymous(r) {
+		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, localAdvice(r))
 		return
 	}
 	httpbudget.LimitBody(w, r, limit)

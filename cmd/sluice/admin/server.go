@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -68,6 +69,8 @@ type Server struct {
 	console    *console.Console // nil if it is disabled
 	bound      []net.Addr
 	source     atomic.Pointer[collector]
+
+	clearTextPorts sync.Map // has the port of each address in Access.ClearText
 
 	main, monitoring httpserver.Site
 }
@@ -149,7 +152,11 @@ func (s *Server) routes() (main, monitoring httpserver.Site) {
 		open := s.o.Access.forMonitors(h)
 		monitoring.Probes.Handle(pattern, open)
 		switch metrics := s.o.Access.Metrics; {
-		case metrics == "" || metrics == RecordsAll || pattern == "GET /livez":
+		case metrics == RecordsAll || pattern == "GET /livez" || (metrics == "" && !s.hidesNames()):
+		case metrics == "" && pattern == "GET /readyz":
+			open = byOrigin(open, s.o.Access.forMonitors(http.HandlerFunc(s.readyzWithoutNames)))
+		case metrics == "":
+			open = byOrigin(open, s.forRemoteMonitors(h))
 		case pattern == "GET /readyz":
 			open = s.o.Access.forMonitors(http.HandlerFunc(s.readyzWithoutNames))
 		default:
@@ -189,12 +196,11 @@ func say(w http.ResponseWriter, code int, text string) {
 	_, _ = w.Write([]byte(text)) // a peer that is gone needs no answer
 }
 
-// loopbackOnly keeps profiles, which show memory, from other machines: by the peer's address, and
-// by the name it used, so that no web page reaches them through a name that leads here.
+// loopbackOnly keeps profiles, which show memory, from other machines.
 func loopbackOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !loopback(r.RemoteAddr) || !loopback(r.Host) {
-			say(w, http.StatusForbidden, "profiles are available only from a loopback address\n")
+		if !isLocal(r) {
+			say(w, http.StatusForbidden, "profiles are available only from a loopback address, without a proxy\n")
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -21,5 +21,5 @@ func consoleOptions(static *config.Static, n network.Network) (*admin.Console, e
 	if err != nil {
 		return nil, fmt.Errorf("sluice.console.schema.*: %w", err)
 	}
-	return &admin.Console{Decoder: decoder, AllowRemote: static.Get("sluice.console.allow.remote") == "true"}, nil
+	return &admin.Console{Decoder: decoder}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -39,6 +40,10 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		Metrics:         static.Get("sluice.http.metrics"),
 
 		AllowMissingCertificate: static.Get("sluice.http.allow.missing.certificate") == "true",
+		AllowRemote:             static.Get("sluice.console.allow.remote") == "true",
+		LoginsUseTLS:            loginsUseTLS(static, cfg),
+		ClearText:               h.ClearText,
+		ContainerHost:           containerHost(),
 	}
 	if provider != nil {
 		a.OwnHosts = append(a.OwnHosts, provider.Console().Hostname())
@@ -47,7 +52,8 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		n.o.Logger.Warn("sluice.http.allow.anonymous=true: HTTP callers need no credentials, although Kafka clients do; unset it to require a login")
 	}
 	for _, addr := range slices.Concat(h.Listeners, h.RegistryListeners) {
-		if a.SASL && !strings.HasPrefix(addr, "https://") && !config.Local(addr) {
+		takesLogins := a.SASL && (!a.LoginsUseTLS || slices.Contains(h.ClearText, addr))
+		if takesLogins && !strings.HasPrefix(addr, "https://") && !config.Local(addr) {
 			n.o.Logger.Warn("HTTP passwords and tokens are sent unencrypted; use https:// in sluice.http.listeners, or move "+
 				"the address to sluice.http.monitoring.listeners", "addr", addr)
 		}
@@ -68,6 +74,27 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		return rules.Principal(certificate)
 	}
 	return a, err
+}
+
+// loginsUseTLS reports whether a Kafka listener encrypts logins, and none takes them in clear text from another machine.
+func loginsUseTLS(static *config.Static, cfg *config.Broker) bool {
+	if own, ok := static.ControllerListener(); ok && static.IsDedicatedController() {
+		return own.UsesTLS()
+	}
+
+	encrypted := func(l config.Listener) bool { return l.UsesSASL() && l.UsesTLS() }
+	exposed := func(l config.Listener) bool { return l.UsesSASL() && !l.UsesTLS() && !config.Local(l.Addr()) }
+	return slices.ContainsFunc(cfg.Listeners, encrypted) && !slices.ContainsFunc(cfg.Listeners, exposed)
+}
+
+// containerHost returns the zero address outside a container.
+func containerHost() netip.Addr {
+	network := readSurroundings()
+	if !network.inContainer {
+		return netip.Addr{}
+	}
+	gateway, _ := netip.AddrFromSlice(network.gateway)
+	return gateway.Unmap()
 }
 
 // ownHosts returns the names of this broker.

@@ -53,6 +53,8 @@ type Host interface {
 	Check(r *http.Request) error
 	// Identify admits a request that has no session.
 	Identify(r *http.Request) (User, error)
+	// CheckLogin returns an error if the request's connection must not carry a password or token.
+	CheckLogin(r *http.Request) error
 	// LogIn verifies credentials. It audits and delays a failure.
 	LogIn(r *http.Request, c Credentials) (User, error)
 	// AcceptsTokens reports whether LogIn can verify OAuth tokens.

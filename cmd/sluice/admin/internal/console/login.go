@@ -29,6 +29,13 @@ func logIn(r *request) (*page, error) {
 	if !o.Login {
 		return p, nil
 	}
+	if err := o.Host.CheckLogin(r.http); err != nil {
+		if o.SingleSignOn != nil && !r.posted() {
+			return p, nil
+		}
+		return nil, err
+	}
+
 	tokens := r.console.o.Host.AcceptsTokens()
 	if tokens {
 		p.Tabs = []link{
