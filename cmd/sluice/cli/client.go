@@ -61,6 +61,8 @@ type dialer struct {
 	rejections records.Rejections
 	// lost is told of connections that fail, when it is set.
 	lost func(addr string, err error)
+	// abort is that of the env.
+	abort func(cause error)
 
 	mu struct {
 		sync.Mutex
@@ -114,7 +116,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &dialer{seeds: e.seeds(props), silence: silence{limit: e.silenceLimit()}}
+	d := &dialer{seeds: e.seeds(props), silence: silence{limit: e.silenceLimit()}, abort: e.abort}
 	d.network = hostwatch.WatchWith(e.surroundings.Network, d.dropped)
 	if d.tls, err = props.tls(e.login.ca); err != nil {
 		return nil, err
@@ -257,6 +259,7 @@ func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	}
 
 	d.mu.addr = ""
+	conn = &releaseCheck{Conn: conn, addr: addr, abort: d.abort}
 	return &watchedConn{Conn: conn, silence: &d.silence, addr: addr, firstRead: d.noteFirstRead}, nil
 }
 

@@ -44,6 +44,10 @@ func usagef(format string, args ...any) error { return failf(exitUsage, format, 
 // exit says what went wrong and gives the exit code. A reader of our output that is gone is no
 // news, as it is none to a program that SIGPIPE ends.
 func (e *env) exit(err error) int {
+	if refusal, ok := errors.AsType[*oldBrokerError](context.Cause(e.ctx)); ok {
+		err = &exitError{code: exitFailed, err: refusal}
+	}
+
 	switch {
 	case err == nil:
 		return 0

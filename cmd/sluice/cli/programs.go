@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +28,9 @@ func withLinkName(calledAs string, args []string) []string {
 
 // execute runs one command line, and returns its exit code.
 func (e *env) execute(args []string) int {
+	e.ctx, e.abort = context.WithCancelCause(e.ctx)
+	defer e.abort(nil)
+
 	if len(args) > 0 {
 		if run := program(args[0]); run != nil {
 			return e.exit(run(e, args[1:]))

@@ -19,8 +19,9 @@ import (
 
 // env is what a verb may touch of the process, so that tests can give their own.
 type env struct {
-	// ctx ends at the first interrupt, SIGTERM or SIGHUP.
+	// ctx ends at the first interrupt, SIGTERM or SIGHUP, or at a call of abort.
 	ctx            context.Context
+	abort          context.CancelCauseFunc
 	environ        []string
 	stdin          io.Reader
 	stdout, stderr io.Writer
