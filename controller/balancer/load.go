@@ -20,7 +20,7 @@ import (
 //
 // What was told stays until it is told anew: after all, in one or more parts, come changes.
 //
-// While its disk is saturated, a broker adds saturatedMark to each report. No topic has that id, so release 0.9 ignores it.
+// While its disk is saturated, a broker adds saturatedMark to each report. No topic has that id.
 const (
 	loadVersion = 1
 	loadHead    = 2

@@ -189,15 +189,6 @@ func TestTrafficArrivesInPages(t *testing.T) {
 	}
 }
 
-// Release 0.9 passes every request to take.
-func TestOlderControllerRejectsTheRequest(t *testing.T) {
-	var l loads
-	_, err := readTraffic(func(request []byte) ([]byte, error) { return l.take(1, request) })
-	if err == nil || !strings.Contains(err.Error(), "older release") {
-		t.Errorf("the error is %v", err)
-	}
-}
-
 // FuzzTraffic reads any bytes as a request and as a page.
 func FuzzTraffic(f *testing.F) {
 	var r rates

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,8 +13,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// Any broker asks the active controller for its Traffic with MethodLoad, one page at a time. Release 0.9 rejects the
-// version. The numbers are big-endian:
+// Any broker asks the active controller for its Traffic with MethodLoad, one page at a time. The numbers are big-endian:
 //
 //	request   u8 version = 2 | the last partition of the page before, or zeros
 //	response  pageHead | its saturatedDisks | its Rates, by partition
@@ -69,9 +67,6 @@ func readTraffic(ask func(request []byte) ([]byte, error)) (t Traffic, err error
 	for {
 		request := binary.BigEndian.AppendUint32(append([]byte{trafficVersion}, after.Topic[:]...), uint32(after.Partition))
 		page, err := ask(request)
-		if errors.Is(err, kerr.UnsupportedVersion) {
-			return Traffic{}, errors.New("the active controller runs an older release")
-		}
 		if err != nil {
 			return Traffic{}, fmt.Errorf("ask the active controller for the traffic: %w", err)
 		}

@@ -22,7 +22,7 @@ type Quorum struct {
 	Epoch         kafkaproto.LeaderEpoch `json:"epoch"`
 	HighWatermark kafkaproto.Offset      `json:"highWatermark"`
 	Replicas      []QuorumReplica        `json:"replicas"` // by their brokers' numbers
-	// Verdict is sent at every level, because release 0.3 ignores it. It is empty if the active controller runs that release.
+	// Verdict is sent at every level.
 	Verdict Verdict `json:"verdict,omitzero" level:"7"`
 }
 

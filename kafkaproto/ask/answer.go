@@ -24,7 +24,7 @@ type Answer struct {
 	// Next, given back as Query.Next, goes on behind the last record: there may be older ones.
 	Next string `json:"next,omitempty"`
 
-	// Files is the result of Query.Files. A broker of release 0.5 or earlier omits it.
+	// Files is the result of Query.Files.
 	Files *FileResult `json:"files,omitempty"`
 }
 

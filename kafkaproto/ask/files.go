@@ -15,7 +15,7 @@ type FileQuery struct {
 	Next string `json:"next,omitempty"`
 
 	// Texts has the indexes of the keys that are compared by their JSON value with the stored keys that name one of
-	// JSONSchemas. Releases before 0.8 ignore both fields, and compare only bytes.
+	// JSONSchemas.
 	Texts       []int       `json:"texts,omitempty"`
 	JSONSchemas []KeySchema `json:"json_schemas,omitempty"`
 }
@@ -35,7 +35,7 @@ type FileResult struct {
 	Next string `json:"next,omitempty"`
 
 	// SetAside is true if the search covers files that a recovery set aside and the objects of deleted topics.
-	// Release 0.6 sets neither this field nor the following ones.
+	// Every broker sets it, because the commands of releases up to 0.12 warn otherwise.
 	SetAside bool `json:"set_aside,omitempty"`
 	// Newest has the newest record of each key in the segments of this page. It omits aborted transactions and
 	// offsets before the log start.

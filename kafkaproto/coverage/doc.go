@@ -4,7 +4,7 @@
 // has no leader is therefore in no response, and Kafka's protocol does not show that. If ListGroups or ListTransactions
 // has this package's tagged field, a broker confirms each leadership with a majority, and names the shards that it has listed.
 //
-// Apache Kafka and Sluice before 0.9 name no shards. A list to which such a broker contributes is accepted unchecked.
+// Apache Kafka, and a mirror's source before Sluice 0.9, name no shards. A list to which such a broker contributes is accepted unchecked.
 //
 // Goroutines: none.
 package coverage

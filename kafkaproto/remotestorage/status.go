@@ -15,7 +15,7 @@ type Broker struct {
 	Ownership string `json:"ownership"`
 	// LeaseMs is the time from a claim until uploads resume.
 	LeaseMs int64 `json:"lease_ms"`
-	// DeleteDelayMs is the least time for which the objects of deleted records stay. It is 0 before release 0.10.
+	// DeleteDelayMs is the least time for which the objects of deleted records stay.
 	DeleteDelayMs int64 `json:"delete_delay_ms,omitempty"`
 	// LastBackupMs is the time of the newest backup of the metadata, or 0.
 	LastBackupMs  int64     `json:"last_backup_ms"`

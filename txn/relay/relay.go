@@ -66,7 +66,7 @@ type answer struct {
 	RawIDs  map[int][]byte            `json:"raw_ids,omitempty"` // by index in Found, the ids that are not UTF-8
 	More    bool                      `json:"more,omitempty"`    // another page follows
 	Verdict coordinator.MarkerVerdict `json:"verdict,omitempty"`
-	Shards  *coverage.Shards          `json:"shards,omitempty"` // of a list; nil before release 0.9
+	Shards  *coverage.Shards          `json:"shards,omitempty"` // of a list
 }
 
 // Describe gives one transactional id as it stands.

@@ -42,7 +42,7 @@ type told struct {
 	// not looked up.
 	Time int64 `json:"ts"`
 	Late bool  `json:"late,omitempty"`
-	// Start is the log start offset. It is nil for a view, and from a broker of release 0.5.
+	// Start is the log start offset. It is nil for a view.
 	Start *kafkaproto.Offset `json:"s,omitempty"`
 }
 

@@ -78,7 +78,7 @@ func (a alikeTopics) describe(r *Request, ask *kmsg.DescribeConfigsRequestResour
 
 func (r *Request) descriptionOf(ask *kmsg.DescribeConfigsRequestResource, entries []config.Entry, err error) description {
 	b, req := r.broker, r.Body.(*kmsg.DescribeConfigsRequest)
-	entries = b.withUnapplied(b.withRegistry(entries, ask.ConfigNames, r.Conn), ask.ConfigNames, ask.ResourceName)
+	entries = b.withRegistry(entries, r.Conn)
 
 	d := description{err: err}
 	if len(ask.ConfigNames) == 0 {

@@ -17,7 +17,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/controller/config"
@@ -48,8 +47,7 @@ type Broker struct {
 	Remote     *remoteadmin.Service
 	Views      *view.Set
 	Schemas    *catalog.Catalog
-	Fields     *field.Resolver // may be nil
-	Peers      Peers           // nil on a broker that is alone
+	Peers      Peers // nil on a broker that is alone
 	Clock      clock.Clock
 	Log        *slog.Logger
 	NodeID     kafkaproto.NodeID
@@ -70,9 +68,6 @@ type Broker struct {
 	// Registry is the schema registry's API, and RegistryURLs are its listeners. An empty host means all interfaces.
 	Registry     *registry.Registry
 	RegistryURLs []url.URL
-
-	// Unapplied returns one line for each declared resource that the broker has failed to apply. It may be nil.
-	Unapplied func() string
 
 	Features *host.Parts // may be nil
 	Cluster  *host.Peers // sends requests to the features of any broker; may be nil

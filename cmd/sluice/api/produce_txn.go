@@ -91,7 +91,7 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 		voided := len(errs) < len(q.Partitions) && !maps.Equal(q.guards, again.guards)
 		mayRecover := enlistMayRecover(errs[q.Partitions[0]], q.Version) && op.r.ParkFrame()
 		if errors.Is(errs[q.Partitions[0]], kerr.ConcurrentTransactions) && !q.Slow {
-			retries.pause = min(stuckMarkerPause, op.b.Clock.Now().Sub(asked)) // A coordinator of 0.7 holds it for 100 ms.
+			retries.pause = min(stuckMarkerPause, op.b.Clock.Now().Sub(asked))
 		}
 		if (voided || mayRecover) && retries.wait(op.r) {
 			next := op.question(req, now)

@@ -176,7 +176,7 @@ func (b *Broker) Start() error {
 	}
 	b.startFeatures(host.BeforePartitions)
 	schemas := host.Find[*registry.Part](&b.parts)
-	b.API.Registry, b.API.Schemas, b.API.Fields = schemas.API, schemas.Catalog, b.fields.Resolver
+	b.API.Registry, b.API.Schemas = schemas.API, schemas.Catalog
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	if b.lease != nil {
 		b.lease.node = self

@@ -8,30 +8,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestBenchBlamesAQuotaOnlyNextToABatch(t *testing.T) {
-	// A step is a batch from broker 1 (p, f) or broker 2 (o), a throttle time from broker 1 (t), or two seconds (.).
-	for steps, want := range map[string]bool{"tp": true, "ft": true, "p": false, "t": false, "p.t": false, "t.f": false, "oto": false} {
-		synctest.Test(t, func(t *testing.T) {
-			var w throttleWatch
-			broker := kgo.BrokerMetadata{NodeID: 1}
-			for _, step := range steps {
-				switch step {
-				case 'p':
-					w.OnProduceBatchWritten(broker, "t", 0, kgo.ProduceBatchMetrics{})
-				case 'f':
-					w.OnFetchBatchRead(broker, "t", 0, kgo.FetchBatchMetrics{})
-				case 'o':
-					w.OnFetchBatchRead(kgo.BrokerMetadata{NodeID: 2}, "t", 1, kgo.FetchBatchMetrics{})
-				case 't':
-					w.OnBrokerThrottle(broker, 3*time.Second, true)
-				default:
-					time.Sleep(2 * time.Second)
-				}
+func TestBenchNotesAQuotaWhileItDelays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w throttleWatch
+		expect := func(when string, ever, noted bool) {
+			if note := w.note(time.Second); w.ever() != ever || (note != "") != noted {
+				t.Errorf("%s: ever is %v, and the note is %q", when, w.ever(), note)
 			}
+		}
+		expect("at the start", false, false)
 
-			if note := w.note(time.Second); w.ever() != want || (note != "") != want {
-				t.Errorf("%s: blamed is %v with note %q, want %v", steps, w.ever(), note, want)
-			}
-		})
-	}
+		w.OnBrokerThrottle(kgo.BrokerMetadata{NodeID: 1}, 3*time.Second, true)
+		w.OnBrokerThrottle(kgo.BrokerMetadata{NodeID: 2}, time.Millisecond, true)
+		time.Sleep(3 * time.Second)
+		expect("at the end of the longer delay", true, true)
+
+		time.Sleep(time.Second)
+		expect("a period later", true, false)
+	})
 }

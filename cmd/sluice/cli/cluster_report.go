@@ -134,7 +134,7 @@ func nodeReport(ctx context.Context, c *client, address string, node int32) (non
 		return none, kafkaf("write a report", err, *cmp.Or(resp.ErrorMessage, new("")))
 	}
 	if !ext.Report.Has(&resp.UnknownTags) {
-		return none, fmt.Errorf("the broker at %s writes no reports; they need Sluice 0.4 or later", address)
+		return none, fmt.Errorf("the broker at %s writes no reports; only Sluice does", address)
 	}
 	return ext.Report.Get(&resp.UnknownTags)
 }

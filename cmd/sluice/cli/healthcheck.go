@@ -102,7 +102,7 @@ func (e *env) checkBroker(ctx context.Context, c *client, ready bool) error {
 	}
 
 	if ready && !reported {
-		e.warn("this broker does not report its readiness, which needs Sluice 0.11, so --ready has only checked for an active controller")
+		e.warn("this broker does not report its readiness, so --ready has only checked for an active controller")
 	}
 	return nil
 }

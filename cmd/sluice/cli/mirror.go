@@ -188,8 +188,6 @@ func writeMirrorNotes(w io.Writer, m mirrors.Status) {
 	for _, n := range m.Notes {
 		if !n.Blocking {
 			writeTo(w, "note: %s\n", n.String())
-		} else if len(m.Gaps) == 0 { // an older broker lists no gaps
-			writeTo(w, "problem: %s\n", n.String())
 		}
 	}
 	for _, n := range m.Repeats {

@@ -73,9 +73,6 @@ func (e *env) withMirrorSettings(action mirrors.Action, cmd *cobra.Command) *cob
 			e.say("mirror %s is %s with %s", name, status.State, count(int64(status.PartitionCount), "partition"))
 			status.Gaps = slices.DeleteFunc(status.Gaps, func(g mirrors.Gap) bool { return g.Waiting })
 			writeMirrorNotes(e.stderr, status)
-			if !*groups && !status.NoGroups {
-				return failf(exitFailed, "the broker runs an older release, which ignored --groups=false")
-			}
 		}
 		return err
 	})

@@ -167,7 +167,7 @@ func (e *env) containerSeeds(props properties) []string {
 	return firstListener(listeners, wanted.protocol())
 }
 
-// askSelf asks the bootstrap server that accepted the first connection about itself. Kafka and earlier releases report nothing.
+// askSelf asks the bootstrap server that accepted the first connection about itself. Apache Kafka reports nothing.
 func (c *client) askSelf(ctx context.Context) (self ext.SelfReport, reported bool, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	ext.Self.Ask(&req.UnknownTags)

@@ -114,8 +114,7 @@ func (e *env) parseBackup(text string, dryRun bool) (backupChoice, error) {
 	return backupChoice{byTime: true, timeMs: ms}, nil
 }
 
-// backupSequence resolves a time in a request of its own, which an older broker rejects. It would ignore a new field of
-// the restore's request, and restore the newest backup.
+// backupSequence resolves a time in a request of its own.
 func (e *env) backupSequence(c *client, choice backupChoice) (int64, error) {
 	if !choice.byTime {
 		return choice.sequence, nil

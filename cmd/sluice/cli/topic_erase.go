@@ -117,7 +117,7 @@ func (e *env) topicErase(ctx context.Context, t erasure.Topic, o *topicErase, bo
 		mapper, closeRegistry = e.keyMapper(t.Name)
 		defer closeRegistry()
 		e.sampleKeys(mapper, t.Client)
-		if slices.ContainsFunc(o.keys, json.Valid) { // A broker reports no schemas of deleted topics, and release 0.6 none at all.
+		if slices.ContainsFunc(o.keys, json.Valid) { // A broker reports no schemas of deleted topics.
 			e.askRegistry(func(ctx context.Context, r *schemas.Registry) { _ = mapper.AddSubject(ctx, r) })
 		}
 	}
@@ -137,10 +137,6 @@ func (e *env) topicErase(ctx context.Context, t erasure.Topic, o *topicErase, bo
 		}
 	}
 	e.say("%s", unseenCopies)
-	if len(check.Older) > 0 {
-		e.warn("release 0.6 on broker %s does not search for files that a recovery set aside (*.cut, wal-kept, wal-*-corrupt), "+
-			"or for objects of deleted topics", ids(check.Older))
-	}
 	switch {
 	case slices.ContainsFunc(remnants, func(r erasure.Remnant) bool { return r.Key >= 0 || r.Passing() }):
 		return failf(exitFailed, "the erasure is not complete")

@@ -269,11 +269,7 @@ func startsLater(restored, planned []restore.Partition) bool {
 
 func (e *env) topicRestoreRequest(c *client, req restore.Request, action restore.Action) (restore.Report, error) {
 	req.Action = action
-	report, err := e.restoreRequest(c, req)
-	if err != nil && codeOf(err) == exitUsage { // An older broker does not know the action.
-		err = fmt.Errorf("%w; restoring a topic needs brokers of release 0.11 or later", err)
-	}
-	return report, err
+	return e.restoreRequest(c, req)
 }
 
 func writeTopicRestore(w io.Writer, name string, r restore.Report, color bool) {

@@ -167,7 +167,7 @@ func (n *Node) applyDeclared(ctx context.Context) error {
 	}
 	g := &delegate.Gateway{Broker: n.broker, Server: n.server, Address: "localhost:9092"} // The address is never dialed.
 	d := &n.declared
-	d.hasData, n.broker.Unapplied = n.hasUserTopic, d.unapplied
+	d.hasData = n.hasUserTopic
 	restart := d.hasData()
 	d.problem.Store(&applyProblem{text: "the first attempt is in progress", blocking: d.required && !restart})
 	if n.cluster == nil {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/node/internal/portshare"
 	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -75,12 +74,8 @@ func (c *cluster) sharePort(o *transport.Options) {
 	if s.isClient {
 		o.Listen = s.listener.Addr()
 	}
-	olderPeers := func() bool {
-		ctl := c.controller.Load()
-		return !s.isClient || ctl == nil || ctl.Image().FeatureLevel() < feature.Level6
-	}
 	o.Sharing = transport.Sharing{ClientPort: s.isClient, Split: func(socket net.Listener) net.Listener {
-		s.port = portshare.New(socket, portshare.Options{ClientPort: s.isClient, OlderPeers: olderPeers, Backlog: fileLimit(vfs.FileLimit()).backlog()})
+		s.port = portshare.New(socket, portshare.Options{ClientPort: s.isClient, Backlog: fileLimit(vfs.FileLimit()).backlog()})
 		return s.port.Peers()
 	}}
 }

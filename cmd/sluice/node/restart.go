@@ -113,9 +113,9 @@ type standing struct {
 	Always some `json:"always"` // likewise, whatever the other replicas have
 	// Problems are those of the responding node that can block a restart, or all of a dedicated controller, which no client asks.
 	Problems []host.Problem `json:"problems,omitempty"`
-	// Unready names the checks of its /readyz that fail. Releases before 0.6 leave it out.
+	// Unready names the checks of its /readyz that fail.
 	Unready []string `json:"unready,omitempty"`
-	// Rehearsing is true if the node was asked about its own restart, and has no result yet. Releases before 0.7 leave it out.
+	// Rehearsing is true if the node was asked about its own restart, and has no result yet.
 	Rehearsing bool `json:"rehearsing,omitempty"`
 
 	leaderless some  // of those with a replica on it

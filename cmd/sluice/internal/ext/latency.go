@@ -7,8 +7,7 @@ const Latency Tag[Empty, LatencyReport] = 0x5347
 
 // LatencyReport is empty and Denied if the client lacks Describe on the cluster.
 type LatencyReport struct {
-	Latency activity.Latency `json:"latency"`
-	Denied  bool             `json:"denied,omitempty"`
-	// RoundTrips is absent before release 0.8.
+	Latency    activity.Latency     `json:"latency"`
+	Denied     bool                 `json:"denied,omitempty"`
 	RoundTrips []activity.RoundTrip `json:"round_trips,omitempty"`
 }

@@ -1,7 +1,7 @@
 package ext
 
 // Self is the tag of DescribeCluster in which the responding node describes itself, on any type of endpoint. The response
-// then lists no brokers. Like /readyz, it needs no ACL. Releases before 0.11 ignore it.
+// then lists no brokers. Like /readyz, it needs no ACL.
 const Self Tag[Empty, SelfReport] = 0x5399
 
 // SelfReport describes a node and the connection on which it was asked.

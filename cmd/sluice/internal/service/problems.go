@@ -10,7 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 )
 
-// Problems asks one broker for its problems. Apache Kafka and earlier releases yield ext.ErrAbsent.
+// Problems asks one broker for its problems. Apache Kafka yields ext.ErrAbsent.
 func Problems(ctx context.Context, broker kmsg.Requestor) (ext.ProblemList, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	ext.Problems.Ask(&req.UnknownTags)

@@ -97,9 +97,7 @@ func mirrorRequest(r *request) (*mirrors.Request, error) {
 func mirrorPreview(r *request, req mirrors.Request) ([]block, error) {
 	req.Action = mirrors.Preview
 	m, err := r.mirror(req)
-	if service.KindOf(err) == service.NotFound { // An earlier release does not know the action.
-		return []block{notice{info, "The connection was not tested.", "The broker that received the request runs an earlier release."}}, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	copied := map[bool]string{true: "are copied", false: "are not copied"}

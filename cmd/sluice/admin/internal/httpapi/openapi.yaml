@@ -892,7 +892,7 @@ components:
         reassignments: {type: array, items: {$ref: '#/components/schemas/Reassignment'}}
     Reassignment:
       type: object
-      description: Sizes are sums over the new replicas, or -1 if unknown. Leaders before release 0.7 report no rates, throttle or warning.
+      description: Sizes are sums over the new replicas, or -1 if unknown.
       required: [topic, partition, from, to, bytes_left, total_bytes]
       properties:
         topic: {type: string}

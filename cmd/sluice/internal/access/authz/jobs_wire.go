@@ -123,9 +123,9 @@ type JobReport struct {
 	Jobs []Job `json:"jobs"`
 	// Tokens describes the delegation tokens that JobQuery.Block would stop.
 	Tokens []string `json:"tokens,omitempty"`
-	// Name is what the principal of JobQuery.Block matches. Releases before 0.7 omit it.
+	// Name is what the principal of JobQuery.Block matches.
 	Name NameReport `json:"name,omitzero"`
-	// MirroredBlocks is the result of the function of that name. Releases before 0.7 omit it.
+	// MirroredBlocks is the result of the function of that name.
 	MirroredBlocks map[string]string `json:"mirrored_blocks,omitempty"`
 	// Incomplete is the reason why record copies were not checked, or empty.
 	Incomplete string `json:"incomplete,omitempty"`

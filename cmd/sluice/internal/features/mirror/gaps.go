@@ -32,7 +32,6 @@ const (
 	gapTopicIDs      kind = "topic-ids"
 	gapSchemas       kind = "schemas"
 	gapValidation    kind = "validation"
-	gapOldBrokers    kind = "old-brokers"
 )
 
 // kinds has an entry for everything that clients depend on. The remedy applies unless a finding has its own.
@@ -56,7 +55,6 @@ var kinds = map[kind]struct {
 	gapTopicIDs:      {remedy: "run sluice cluster upgrade"},
 	gapSchemas:       {remedy: "compare the two registries", routine: true},
 	gapValidation:    {remedy: "set it on the source, or accept this gap and set it here after the promotion", routine: true},
-	gapOldBrokers:    {remedy: "upgrade it"},
 }
 
 // observed is what is known about a mirror and its source at one moment.
@@ -71,7 +69,6 @@ type observed struct {
 	open []transaction
 
 	level        feature.Level
-	oldBrokers   []kafkaproto.NodeID
 	nextProducer kafkaproto.ProducerID
 	schemas      replay
 	letterTopics []string // the mirrored topics that accept dead letters
@@ -158,11 +155,8 @@ func noteGaps(o *observed) (all []mirrors.Gap) {
 	return all
 }
 
-// identityGaps covers the ids that differ between the clusters, and the brokers that do not know these checks.
+// identityGaps covers the ids that differ between the clusters.
 func identityGaps(o *observed) (all []mirrors.Gap) {
-	for _, id := range o.oldBrokers {
-		all = append(all, newGap(gapOldBrokers, "", "", fmt.Sprintf("broker %d runs an older release, which neither copies nor checks everything", id)))
-	}
 	if o.nextProducer < meta.MirrorProducerIDs {
 		all = append(all, newGap(gapProducerIDs, "", "", "this cluster still allocates producer ids that the source uses"))
 	}
@@ -217,11 +211,6 @@ func (s *Service) observe(m *meta.Mirror, rows []mirrors.Partition, found notes)
 		paused: m.State == mirrors.Paused && !m.PausedByPromotion, rows: rows, found: found,
 		level: img.FeatureLevel(), nextProducer: img.NextProducerID(), schemas: s.replayOf(img),
 		unvalidated: make(map[string][]string),
-	}
-	for _, n := range img.Nodes() {
-		if n.FeatureLevel() < feature.Level6 {
-			o.oldBrokers = append(o.oldBrokers, n.ID)
-		}
 	}
 	for _, t := range topicsOf(img, m.Name) {
 		if settings := img.MissingValidation(t.Name); settings != nil {

@@ -58,7 +58,6 @@ func TestGaps(t *testing.T) {
 		"no dead letters":  {func(o *observed) { o.level, o.letterTopics = feature.Level5, nil }, "", "", promotes},
 		"unvalidated":      {unvalidated, "", "validation:t", refuses},
 		"accepted as is":   {unvalidated, "validation", "validation:t", promotes},
-		"old broker":       {func(o *observed) { o.oldBrokers = []kafkaproto.NodeID{2} }, "", "old-brokers", refuses},
 		"its notes": {func(o *observed) {
 			o.found = notes{{Group: "g", Text: "x", Blocking: true}, {Topic: "t", Text: "y: z", Blocking: true}, {Text: "x", Blocking: true}}
 		}, "", "positions:g source topics:t", refuses},

@@ -61,7 +61,7 @@ func (n *notes) has(k kind) bool {
 	})
 }
 
-// classify splits the text of a note. A blocking note without a kind comes from an older release.
+// classify splits the text of a note. A blocking note without a known kind comes from another release.
 func classify(n mirrors.Note) (k kind, text string) {
 	prefix, text, _ := strings.Cut(n.Text, ": ")
 	switch _, known := kinds[kind(prefix)]; {

@@ -22,7 +22,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
-// ErrNoJobs means that the broker is Kafka or an older release.
+// ErrNoJobs means that the broker is Apache Kafka.
 var ErrNoJobs = errors.New("the broker does not report authors")
 
 // AskJobs sends one query to a broker.

@@ -44,7 +44,7 @@ func Decisions(ctx context.Context, c *service.Client) (all []activity.Decision,
 		case list.Denied:
 			return nil, nil, service.Codef(service.Denied, kerr.ClusterAuthorizationFailed, "the Describe permission on the cluster is missing")
 		case errors.Is(errs[i], ext.ErrAbsent):
-			missing = append(missing, fmt.Sprintf("broker %d keeps no list of decisions: it needs Sluice 0.5 or later", brokers[i]))
+			missing = append(missing, fmt.Sprintf("broker %d keeps no list of decisions: only Sluice does", brokers[i]))
 		case errs[i] != nil:
 			missing = append(missing, fmt.Sprintf("the decisions of broker %d are missing: %v", brokers[i], errs[i]))
 		}

@@ -137,8 +137,7 @@ func (b *Broker) probe(whole context.Context, c *service.Client, partitions int)
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)),
 		ConfigNames: []string{
-			drainKey, cordonKey, balancerKey, reserveKey, registryFindingsKey, unappliedKey, config.RemoteURLKey, config.UnconfirmedKey,
-			CopyRateKey, kafkaThrottleKey, config.MinFreeKey,
+			drainKey, cordonKey, balancerKey, reserveKey, config.UnconfirmedKey, CopyRateKey, kafkaThrottleKey, config.MinFreeKey,
 		},
 	}}
 	resp, err := req.RequestWith(ctx, at)
@@ -186,7 +185,7 @@ func (b *Broker) probeReplicas(ctx context.Context, at *kgo.Broker) error {
 	if err != nil {
 		return err
 	}
-	b.digest, _ = ext.Brief.Get(&resp.UnknownTags) // An earlier release sends all partitions instead.
+	b.digest, _ = ext.Brief.Get(&resp.UnknownTags) // Apache Kafka sends all partitions instead.
 	b.offline, b.leaderless, b.replicas = make(map[Name]bool), make(map[Name]bool), make(map[Name]ext.ReplicaState)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {

@@ -18,7 +18,7 @@ import (
 type BrokerLatency struct {
 	Broker int32 `json:"broker"`
 	activity.Latency
-	// RoundTrips omits the nodes that are down, and is empty unless both ends run release 0.8 or later.
+	// RoundTrips omits the nodes that are down.
 	RoundTrips []activity.RoundTrip `json:"round_trips,omitempty"`
 }
 
@@ -33,7 +33,7 @@ func Latencies(ctx context.Context, c *service.Client, brokers []int32) (all []B
 		case reports[i].Denied:
 			return nil, []error{service.Codef(service.Denied, kerr.ClusterAuthorizationFailed, "the Describe permission on the cluster is missing")}
 		case errors.Is(errs[i], ext.ErrAbsent):
-			missing = append(missing, fmt.Errorf("broker %d does not report its latency: it needs Sluice 0.7 or later", id))
+			missing = append(missing, fmt.Errorf("broker %d does not report its latency: only Sluice does", id))
 		case errs[i] != nil:
 			missing = append(missing, fmt.Errorf("the latency of broker %d is missing: %w", id, errs[i]))
 		default:

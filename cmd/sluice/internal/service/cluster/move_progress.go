@@ -15,7 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
-// MoveProgress is a running reassignment. Apache Kafka and releases before 0.7 report no rates, throttle or warning.
+// MoveProgress is a running reassignment. Apache Kafka reports no rates, throttle or warning.
 type MoveProgress struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`

@@ -44,21 +44,16 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *service.Client, v *Vie
 	asked := direct.SeedBrokers()
 	task.Parallel(ctx, len(asked), func(i int) { lists[i], errs[i] = service.Problems(ctx, asked[i]) })
 	all := make(reported)
-	var older []int32
 	for i, id := range up {
 		v.nameFullRacks(lists[i].Problems)
-		if all[id] = lists[i].Problems; errors.Is(errs[i], ext.ErrAbsent) {
-			older = append(older, id)
-		} else if errs[i] != nil {
+		all[id] = lists[i].Problems
+		if errs[i] != nil && !errors.Is(errs[i], ext.ErrAbsent) {
 			all[id] = []host.Problem{unchecked(fmt.Errorf("broker %d: %w", id, errs[i]))}
 		}
 	}
 	if slices.ContainsFunc(lists, func(l ext.ProblemList) bool { return l.Partial }) {
 		r.Notes = append(r.Notes, "certificates, mirrors, object storage and the authors of views and queues are not checked without the "+
 			"Describe permission on the cluster")
-	}
-	if len(older) > 0 {
-		r.Notes = append(r.Notes, all.askOlder(ctx, direct, v, older)...)
 	}
 	return all
 }
@@ -128,21 +123,8 @@ func restartObstacles(ctx context.Context, b *kgo.Broker) ([]string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	ext.Obstacles.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, b)
-	if err != nil {
+	if err != nil || !ext.Obstacles.Has(&resp.UnknownTags) {
 		return nil, err
 	}
-	if ext.Obstacles.Has(&resp.UnknownTags) {
-		return ext.Obstacles.Get(&resp.UnknownTags)
-	}
-	list, err := service.Problems(ctx, b) // A release before 0.6 does not report its readiness.
-	var texts []string
-	for _, p := range list.Problems {
-		if host.KindOf(p.Kind).Blocks != 0 {
-			texts = append(texts, p.String()+"; "+p.Remedy)
-		}
-	}
-	if errors.Is(err, ext.ErrAbsent) {
-		err = nil
-	}
-	return texts, err
+	return ext.Obstacles.Get(&resp.UnknownTags)
 }

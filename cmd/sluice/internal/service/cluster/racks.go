@@ -22,7 +22,7 @@ func (v *View) Candidates(draining ...int32) (all []placement.Broker) {
 	return all
 }
 
-// MinFree returns the share of a disk that a repair leaves free. It is 0 for Apache Kafka and earlier releases.
+// MinFree returns the share of a disk that a repair leaves free. It is 0 for Apache Kafka.
 func (v *View) MinFree() (share float64) {
 	for _, b := range v.Brokers {
 		percent, err := strconv.Atoi(b.settings[config.MinFreeKey])

@@ -19,15 +19,9 @@ func (v *View) Unconfirmed() []int32 {
 
 // addUnconfirmed is no part of View.Health, because waiting does not end this state.
 func (r *HealthReport) addUnconfirmed(v *View) {
-	if len(v.Unconfirmed()) == 0 {
-		return
+	if len(v.Unconfirmed()) > 0 {
+		r.add(reported{-1: {ext.Unconfirmed}})
 	}
-	p := ext.Unconfirmed
-	// An earlier release reports no value. Without any settings, the broker is down or has denied the request.
-	if older := v.brokerIDs(func(b *Broker) bool { return len(b.settings) > 0 && b.settings[config.UnconfirmedKey] == "" }); len(older) > 0 {
-		p.Text += fmt.Sprintf("; brokers %v run an earlier release and still delete records, so stop or upgrade them", older)
-	}
-	r.add(reported{-1: {p}})
 }
 
 // ConfirmSettings lets the brokers delete by settings again.

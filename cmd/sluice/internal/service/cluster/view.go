@@ -29,7 +29,7 @@ type View struct {
 	// DeniedTopics are the topics whose settings the user may not describe. Some of them may be views.
 	DeniedTopics []string
 	// Assigned counts the replicas of all topics, including those that Partitions lacks. It is nil if the user may not
-	// describe the cluster, and for Apache Kafka and earlier releases.
+	// describe the cluster, and for Apache Kafka.
 	Assigned ext.Counts
 
 	digest      ext.Digest
@@ -251,7 +251,6 @@ func (v *View) merge() {
 		p := &v.Partitions[i]
 		p.state.CaughtUp = p.InSync
 		if leader := v.Broker(p.Leader); leader != nil {
-			// During an election Sluice before 0.10 names the likely winner, with an empty ISR.
 			running := leader.State == Up || leader.State == Fenced && leader.Problem == ""
 			p.leaderDown = !running || len(p.InSync) == 0
 			if state, ok := leader.replicas[p.Name]; ok {

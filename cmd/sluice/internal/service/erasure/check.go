@@ -41,9 +41,6 @@ func (r Remnant) Passing() bool { return r.Key < 0 && r.GoneByMs > 0 }
 type Check struct {
 	Topic
 	Keys *Keys
-	// Older has the brokers of release 0.6 in the last run. They search neither the files that a recovery set aside nor
-	// the objects of deleted topics.
-	Older []int32
 	// ends has the partitions that are not clear, with their end offsets at the first run, or -1 until they have a leader.
 	ends map[int32]kafkaproto.Offset
 	// cleared has the others, to which a producer may have written a key since. Their ends are 0: earlier records need no

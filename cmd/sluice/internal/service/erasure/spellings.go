@@ -2,17 +2,13 @@ package erasure
 
 import (
 	"bytes"
-	"context"
 	"encoding/hex"
 	"encoding/json"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
-	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // jsonSchemas returns the schemas under which the keys may be stored in spellings that only the files show.
@@ -74,32 +70,4 @@ func (s *survey) checkSpellings(unled []int32) error {
 		}
 	}
 	return nil
-}
-
-// comparingBytes returns a sighting for each partition, unless a broker is known to compare keys by value.
-func (c *Check) comparingBytes(ctx context.Context, to kmsg.Requestor, broker int32) (all []sighting) {
-	ctx, cancel := context.WithTimeout(ctx, c.Patience)
-	defer cancel()
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName = "sluice"
-	req.ClientSoftwareVersion = "1" // A broker rejects an empty one.
-	resp, err := req.RequestWith(ctx, to)
-
-	isRecent := func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
-		return f.Name == feature.Name && feature.Level(f.MaxVersion) >= feature.Level10
-	}
-	if err == nil && slices.ContainsFunc(resp.SupportedFeatures, isRecent) {
-		return nil
-	}
-
-	for partition := range c.ends {
-		v := unsearched(partition, broker, "broker", "comparing JSON keys by value needs Sluice 0.8; upgrade it, or use --key-format hex")
-		v.NeedsAction = err == nil
-		v.OmitsSpellings = err == nil
-		if err != nil {
-			v.Note = err.Error()
-		}
-		all = append(all, v)
-	}
-	return all
 }

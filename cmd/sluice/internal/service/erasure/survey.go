@@ -23,7 +23,7 @@ const pageMillis = 300_000
 // noBroker stands for the bucket, and for a partition as a whole.
 const noBroker = -1
 
-var errTooOld = errors.New("the broker cannot search its files; that needs Sluice 0.6 or later")
+var errNoSearch = errors.New("the broker cannot search its files")
 
 // sighting is a finding of a broker, or of noBroker. Its Key is an index of the forms.
 type sighting struct {
@@ -107,13 +107,10 @@ func (c *Check) surveyOnce(ctx context.Context, leadersOnly bool) (*survey, erro
 	running.Wait()
 
 	var bucketSearcher kmsg.Requestor = c.Client
-	c.Older = nil
 	for i, broker := range layout.up {
 		c.merge(ctx, s, broker, &results[i])
 		if results[i].SetAside {
 			bucketSearcher = c.Client.Broker(int(broker))
-		} else if int32(results[i].Broker) == broker {
-			c.Older = append(c.Older, broker)
 		}
 	}
 	if !leadersOnly { // The bucket is last, because a replica that has a value can still upload it.
@@ -122,12 +119,7 @@ func (c *Check) surveyOnce(ctx context.Context, leadersOnly bool) (*survey, erro
 	}
 
 	if c.Keys.byValue() {
-		var unable []sighting
-		for _, broker := range layout.up {
-			unable = append(unable, c.comparingBytes(ctx, c.Client.Broker(int(broker)), broker)...)
-		}
-		s.sightings = append(s.sightings, unable...)
-		c.Keys.mapper.FindsSpellings = len(unable) == 0
+		c.Keys.mapper.FindsSpellings = true
 	}
 	return s, ctx.Err()
 }
@@ -141,7 +133,6 @@ func (c *Check) merge(ctx context.Context, s *survey, broker int32, result *ask.
 		}
 		if f.Key >= 0 {
 			c.Keys.found[string(c.Keys.forms[f.Key])] = true
-			f.NeedsAction = f.NeedsAction || f.WithinMs < 0 && f.Note != "" // Release 0.6 has only the note.
 		} else if f.WithinMs < 0 && !f.NeedsAction {
 			incomplete[f.Partition] = true
 		}
@@ -178,7 +169,7 @@ func (c *Check) search(ctx context.Context, to kmsg.Requestor, broker int32, q a
 			err = fmt.Errorf("its address leads to broker %d; check advertised.listeners", page.Broker)
 		}
 		if err != nil {
-			f := ask.Finding{Key: -1, Place: "broker", WithinMs: -1, Note: err.Error(), NeedsAction: misdirected || errors.Is(err, errTooOld)}
+			f := ask.Finding{Key: -1, Place: "broker", WithinMs: -1, Note: err.Error(), NeedsAction: misdirected}
 			if broker == noBroker {
 				f.Place = "bucket"
 			}
@@ -229,7 +220,7 @@ func (t Topic) searchPage(ctx context.Context, to kmsg.Requestor, q *ask.FileQue
 	case resp.ErrorCode != 0:
 		return nil, service.Explain("topic "+t.Name, kerr.ErrorForCode(resp.ErrorCode), *cmp.Or(resp.ErrorMessage, new("")))
 	case resp.Answer == nil || resp.Answer.Files == nil:
-		return nil, errTooOld
+		return nil, errNoSearch
 	default:
 		return resp.Answer.Files, nil
 	}

@@ -44,12 +44,6 @@ func ProblemsOf(group string, all []Problem) []Problem {
 // Stuck asks brokers, or all if the list is nil, for the stuck queues that the client may describe. With an error it
 // returns those of the brokers that responded.
 func Stuck(ctx context.Context, c *service.Client, brokers []int32) ([]Problem, error) {
-	stuck, err := StuckPartitions(ctx, c, brokers)
-	return stuckProblems(stuck), err
-}
-
-// StuckPartitions is Stuck with one problem for each partition.
-func StuckPartitions(ctx context.Context, c *service.Client, brokers []int32) (all []host.Problem, _ error) {
 	if brokers == nil {
 		listed, err := c.Admin.ListBrokers(ctx)
 		if err != nil {
@@ -59,10 +53,11 @@ func StuckPartitions(ctx context.Context, c *service.Client, brokers []int32) (a
 	}
 	found, errs := make([][]ext.Stuck, len(brokers)), make([]error, len(brokers))
 	task.Parallel(ctx, len(brokers), func(i int) { found[i], errs[i] = stuckOn(ctx, c, brokers[i]) })
+	var all []host.Problem
 	for _, s := range slices.Concat(found...) {
 		all = append(all, s.Problem())
 	}
-	return all, cmp.Or(errs...)
+	return stuckProblems(all), cmp.Or(errs...)
 }
 
 func stuckOn(ctx context.Context, c *service.Client, broker int32) ([]ext.Stuck, error) {

@@ -65,10 +65,9 @@ func (g *Detail) Explain(report *activity.Report, now time.Time) {
 	}
 }
 
-// Diagnose is Describe with Detail.Progress. Apache Kafka and earlier releases report none.
+// Diagnose is Describe with Detail.Progress. Apache Kafka reports none.
 func Diagnose(ctx context.Context, c *service.Client, names []string, now time.Time) ([]Detail, error) {
-	// A broker of release 0.7 can read the query from a buffer that a parallel request has overwritten. It then sends no report, or
-	// that of the other query. So only a single query overlaps with other requests, and it is repeated alone if it fails.
+	// At a distance, the query for a single group overlaps with the other requests.
 	var early *activity.Report
 	details, err := describe(ctx, c, names, now, func(groups []Detail) {
 		if len(groups) == 1 && roundtrip.Far(ctx) {

@@ -237,8 +237,6 @@ func stackOf(entries []kmsg.DescribeConfigsResponseResourceConfig, empty *config
 		case !ok || len(k.Aliases) == 0 || e.Value == nil:
 		case len(e.ConfigSynonyms) == 0:
 			static[k.Aliases[0].Name] = *e.Value // Apache Kafka does not list log.retention.hours.
-		case len(e.ConfigSynonyms) == 1 && e.ConfigSynonyms[0].Name == e.Name && e.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig:
-			static[k.Aliases[0].Name] = "0" // Release 0.3 hides the limits that acked retention suspends. Assume the lowest.
 		}
 		for _, synonym := range e.ConfigSynonyms {
 			if layer := layers[synonym.Source]; layer != nil && synonym.Value != nil {

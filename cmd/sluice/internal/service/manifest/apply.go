@@ -129,8 +129,7 @@ func (p *Plan) runInParallel(ctx context.Context, batch []remaining) {
 			ready = append(ready, &batch[i])
 		}
 	}
-	// A broker of release 0.7 can read a request's authors from a buffer that a parallel request has overwritten.
-	if len(ready) < 2 || roundtrip.Width(ctx) == 1 || len(p.named) > 0 {
+	if len(ready) < 2 || roundtrip.Width(ctx) == 1 {
 		return
 	}
 

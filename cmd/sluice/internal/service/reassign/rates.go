@@ -23,7 +23,7 @@ type Rates struct {
 	report ext.TrafficReport
 }
 
-// ReadRates asks for the traffic. Apache Kafka, a single node and releases before 0.10 report none.
+// ReadRates asks for the traffic. Apache Kafka and a single node report none.
 func ReadRates(ctx context.Context, v *cluster.View) Rates {
 	if !v.Sluice {
 		return Rates{}

@@ -18,15 +18,9 @@ const (
 	undecided kind = iota // more bytes are needed
 	client
 	peer
-	// olderPeer is a TLS handshake as releases before 0.3 send it. A Go client that requires TLS 1.3 looks the same.
-	olderPeer
 )
 
-const (
-	tlsHandshakeRecord = 0x16
-	// pskModesExtension is in every TLS 1.3 hello of Java and OpenSSL, and in none of a peer.
-	pskModesExtension = 45
-)
+const tlsHandshakeRecord = 0x16
 
 func classify(first []byte) kind {
 	switch {
@@ -41,12 +35,8 @@ func classify(first []byte) kind {
 	err := tls.Server(recording{data: bytes.NewReader(first)}, &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
-			switch {
-			case slices.Contains(h.SupportedProtos, transport.ALPN):
+			if slices.Contains(h.SupportedProtos, transport.ALPN) {
 				result = peer
-			case len(h.SupportedProtos) == 0 && slices.Equal(h.SupportedVersions, []uint16{tls.VersionTLS13}) &&
-				!slices.Contains(h.Extensions, pskModesExtension):
-				result = olderPeer
 			}
 			return nil, errors.ErrUnsupported // ends the handshake
 		},

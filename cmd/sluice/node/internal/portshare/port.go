@@ -26,8 +26,6 @@ const (
 type Options struct {
 	// ClientPort is true if the port belongs to the clients. The owner gets the connections that cannot be classified.
 	ClientPort bool
-	// OlderPeers reports whether a release before 0.3 may connect.
-	OlderPeers func() bool
 	// Backlog replaces the default backlog unless it is 0.
 	Backlog int
 }
@@ -88,7 +86,7 @@ func (p *Port) accept() {
 }
 
 func (p *Port) route(conn net.Conn, k kind) {
-	isPeer := k == peer || k == olderPeer && p.o.OlderPeers() || k == undecided && !p.o.ClientPort
+	isPeer := k == peer || (k == undecided && !p.o.ClientPort)
 	if clients := p.clients.Load(); !isPeer && clients != nil && clients.deliver(accepted{conn: conn}) {
 		return
 	}

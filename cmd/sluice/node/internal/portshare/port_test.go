@@ -33,7 +33,7 @@ func examples() map[string]kind {
 		"\x00\x00\x00\x0a\x00\x12": client,
 		"GET / HTTP/1.1":           client,
 		string(helloOf(&tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{transport.ALPN}})):                peer,
-		string(helloOf(&tls.Config{MinVersion: tls.VersionTLS13})):                                                      olderPeer,
+		string(helloOf(&tls.Config{MinVersion: tls.VersionTLS13})):                                                      client,
 		string(helloOf(&tls.Config{MinVersion: tls.VersionTLS12})):                                                      client,
 		string(helloOf(&tls.Config{MinVersion: tls.VersionTLS13, ClientSessionCache: tls.NewLRUClientSessionCache(1)})): client,
 	}
@@ -61,7 +61,7 @@ func must(t *testing.T, err error) {
 func TestRoutes(t *testing.T) {
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	p := New(socket, Options{ClientPort: true, OlderPeers: func() bool { return false }})
+	p := New(socket, Options{ClientPort: true})
 	send := func(first string) net.Conn {
 		conn, err := net.Dial("tcp", socket.Addr().String())
 		must(t, err)
@@ -104,7 +104,7 @@ func TestRoutes(t *testing.T) {
 func TestClientsDoNotKeepPeersOut(t *testing.T) {
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	p := newPort(socket, Options{ClientPort: true, OlderPeers: func() bool { return false }}, 2)
+	p := newPort(socket, Options{ClientPort: true}, 2)
 	p.Clients()
 	const request = "\x00\x00\x00\x0a"
 	var conn net.Conn

@@ -105,18 +105,6 @@ func (s *Service) Problems() []host.Problem {
 	return all
 }
 
-// Findings returns the problems of the registry that every broker can see in an image.
-func Findings(img *meta.Image, settings *config.Resolver, parsed *catalog.Catalog) []string {
-	return textsOf(problemsOf(img, settings, parsed))
-}
-
-func textsOf(problems []host.Problem) (texts []string) {
-	for _, p := range problems {
-		texts = append(texts, p.Text+": "+p.Remedy)
-	}
-	return texts
-}
-
 func problemsOf(img *meta.Image, settings *config.Resolver, parsed *catalog.Catalog) (all []host.Problem) {
 	schemas := img.Schemas()
 	var first *meta.Schema

@@ -3,8 +3,6 @@ package field
 import (
 	"fmt"
 	"maps"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -80,17 +78,4 @@ func (r *Resolver) Missing() map[string]string {
 		}
 	}
 	return missing
-}
-
-// Note is Missing as one text, or "".
-func (r *Resolver) Note() string {
-	var notes []string
-	missing := r.Missing()
-	for _, topic := range slices.Sorted(maps.Keys(missing)) {
-		notes = append(notes, fmt.Sprintf("topic %s has records with %s", topic, missing[topic]))
-	}
-	if notes == nil {
-		return ""
-	}
-	return strings.Join(notes, "; ") + "; field filters wait at these records and lookups report them as skipped; " + Remedy
 }
