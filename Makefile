@@ -205,8 +205,8 @@ lint: $(LINT) ## golangci-lint on the whole module
 lint-new: $(LINT) ## golangci-lint on the files added since the first release
 	compat/lint.sh $(LINT) $(firstword $(RELEASED))
 
-releases: ## build the releases that make upgrade runs, 0.5 and the latest, unless they are under ~/.cache/sluice
-	GO="$(GO)" compat/release.sh $(lastword $(RELEASED)) $(word 5,$(RELEASED))
+releases: ## build the latest release, which make upgrade runs, unless it is under ~/.cache/sluice
+	GO="$(GO)" compat/release.sh $(lastword $(RELEASED))
 
 upgrade: build ## rolling upgrade from the latest release and rollback, under load; opens the data of every release
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 30m ./compat/upgrade

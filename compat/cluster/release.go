@@ -46,24 +46,6 @@ func ReleasedBinary(t testing.TB) string {
 	return releases[0].binary(t)
 }
 
-// Release02Binary is ReleasedBinary for release 0.2, which has feature level 5. Its variable is SLUICE_RELEASE_02_BIN.
-func Release02Binary(t testing.TB) string {
-	t.Helper()
-	return releases[1].binary(t)
-}
-
-// Release03Binary is ReleasedBinary for release 0.3, which has feature level 6. Its variable is SLUICE_RELEASE_03_BIN.
-func Release03Binary(t testing.TB) string {
-	t.Helper()
-	return releases[2].binary(t)
-}
-
-// Release04Binary is ReleasedBinary for release 0.4, which has feature level 7. Its variable is SLUICE_RELEASE_04_BIN.
-func Release04Binary(t testing.TB) string {
-	t.Helper()
-	return releases[3].binary(t)
-}
-
 // BinaryOfRelease is ReleasedBinary for a commit of RELEASED in the Makefile.
 func BinaryOfRelease(t testing.TB, commit string) string {
 	t.Helper()

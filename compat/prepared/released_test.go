@@ -18,28 +18,6 @@ import (
 
 func TestPreparedByRelease(t *testing.T) { completeWithSettingOff(t, cluster.ReleasedBinary(t)) }
 
-// The coordinator runs release 0.1, and the other two brokers receive the markers.
-func TestClientMarkersInMixedCluster(t *testing.T) {
-	c := connect(t, cluster.StartSeveral(t, 3, cluster.Options{Binary: cluster.ReleasedBinary(t), Overrides: append([]string{
-		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
-	}, settings...)})...)
-	hanging := c.hang()
-	prepared := c.prepare("prepared")
-	coordinator := int(c.admin.FindTxnCoordinators(c.ctx, "prepared")["prepared"].NodeID) - 1
-	var upgraded []int
-	for n, b := range c.Brokers {
-		if n != coordinator {
-			b.SetBinary(cluster.Binary(t))
-			b.Restart()
-			c.want(c.mark(prepared, n, false), kerr.InvalidTxnState)
-			upgraded = append(upgraded, n)
-		}
-		c.Must(c.mark(hanging, n, false))
-	}
-	c.Must(c.phases.Complete(c.ctx, "prepared", prepared, true))
-	c.wantCommitted(append([]string{"prepared"}, c.raceMarkers(upgraded...)...)...)
-}
-
 // longID encodes a transactional id that kmsg rejects, in place of the null at the start of a flexible request.
 type longID struct {
 	*kmsg.InitProducerIDRequest

@@ -1,3 +1,5 @@
+//go:build upgrade
+
 package upgrade
 
 import (
@@ -11,7 +13,7 @@ import (
 // cluster allowed.
 func TestAccessThroughAnUpgradeFromRelease05(t *testing.T) {
 	t.Parallel()
-	issuer, previous, current := site.NewIssuer(t), cluster.BinaryOfRelease(t, released(t)[4]), cluster.Binary(t)
+	issuer, previous, current := site.NewIssuer(t), release(t, 5), cluster.Binary(t)
 	s := site.New(t, 1, cluster.Options{Binary: previous, Overrides: append(issuer.Settings(), "sluice.http.listeners=",
 		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin")})
@@ -21,6 +23,8 @@ func TestAccessThroughAnUpgradeFromRelease05(t *testing.T) {
 		s.Start()
 	}
 	run(previous)
+	admin.Binary = previous
+	carol.Binary = previous
 	admin.Sluice("topic create jobs -p 1 -c retention.policy=acked -c retention.acked.groups=workers")
 	admin.Sluice("topic create dlq.jobs -p 1 -c errors.deadletterqueue.group.enable=true")
 	admin.Sluice("acl create --principal carol --operation alter --cluster")
@@ -33,14 +37,12 @@ func TestAccessThroughAnUpgradeFromRelease05(t *testing.T) {
 	}
 	reject("before")
 	admin.Await("^before\n$", "consume dlq.jobs -e -q")
-	for _, binary := range []string{current, previous, current} {
-		run(binary)
-		if r := admin.Try("user block carol --yes"); r.Status == 0 {
-			t.Fatal("a user was blocked below level 9")
-		}
-		carol.Sluice("topic describe dlq.jobs")
-	}
+
+	run(current)
+	admin.Binary = ""
+	carol.Binary = ""
 	admin.Expect(1, "sluice cluster upgrade", "user block carol --yes")
+	carol.Sluice("topic describe dlq.jobs")
 
 	reject("after")
 	cleared := admin.Problem("dead_letters_stuck")

@@ -13,11 +13,11 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// A killed broker leaves its buffered records in the write-ahead log alone. Release 0.2 must restore them from there.
+// A killed broker leaves its buffered records in the write-ahead log alone. The previous release must restore them from there.
 func TestRollbackAfterKillWithBufferedRecords(t *testing.T) {
 	t.Parallel()
 	const perKill = 200
-	f := startFleet(t, cluster.Release02Binary(t))
+	f := startFleet(t, release(t, oldestPeer))
 	f.Must(f.createTopic("t", 1))
 	b, name := f.Brokers[0], f.Path(1, "t-0", "00000000000000000000.log")
 	size := func(fsys vfs.FS) int64 {
@@ -42,7 +42,7 @@ func TestRollbackAfterKillWithBufferedRecords(t *testing.T) {
 		f.Must(err)
 		onlyInWAL = size(view) - size(vfs.OS())
 	}
-	b.SetBinary(cluster.Release02Binary(t))
+	b.SetBinary(release(t, oldestPeer))
 	b.Restart()
 	f.Holds("t", 0, written)
 }

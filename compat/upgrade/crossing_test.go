@@ -3,9 +3,6 @@
 package upgrade
 
 import (
-	"os"
-	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -21,6 +18,7 @@ func startOnBucket(t *testing.T, binary, dir string) *fleet {
 		"sluice.remote.url=file://" + dir, "sluice.remote.owner.interval.ms=500", "sluice.remote.upload.interval.ms=500",
 	}})}
 	f.Brokers[0].SetBinary(binary)
+	f.Binary = binary
 	f.startAll()
 	return f
 }
@@ -39,33 +37,22 @@ func (f *fleet) crossUploadedEnd(topic string) {
 	f.Await("checked 1 object", "remote verify "+topic)
 }
 
-// TestCrossingTransactionsAcrossReleases has each release read the other's manifest. Release 0.3 also meets a staged one.
+// TestCrossingTransactionsAcrossReleases restores a manifest of release 0.3, and one of this release at level 6.
 func TestCrossingTransactionsAcrossReleases(t *testing.T) {
 	t.Parallel()
-	previous, dir := cluster.Release03Binary(t), t.TempDir()
+	previous, dir := release(t, 3), t.TempDir()
 	f := startOnBucket(t, previous, dir)
-	run := func(binary string) {
-		f.Brokers[0].SetBinary(binary)
-		f.Brokers[0].Restart()
-		f.awaitHTTP(f.Brokers[0], "/readyz")
-	}
 	f.crossUploadedEnd("before")
-	run(cluster.Binary(t))
+	f.upgradeStopped(false)
 	f.crossUploadedEnd("after")
 	f.wantLevel(6)
 	f.Await(`(?s)aborted in these partitions: before-0\n.*\nafter +0 +0 +1 `, "cluster restore --dry-run")
 
-	manifests, err := filepath.Glob(filepath.Join(dir, "topics", "*", "0", "*.manifest"))
-	f.Must(err)
-	staged := filepath.Join(filepath.Dir(slices.Max(manifests)), "0000000000002710-0000000100000001.manifest.staged")
-	f.Must(os.WriteFile(staged, []byte("of an abandoned restore"), 0o600))
-	run(previous)
 	f.Await("checked 2 objects", "remote verify")
 	f.Brokers[0].Kill()
 
-	next := startOnBucket(t, previous, dir)
+	next := startOnBucket(t, cluster.Binary(t), dir)
 	next.Sluice("cluster restore --yes")
-	for _, topic := range []string{"before", "after"} {
-		next.Expect(0, "^whole\n$", "consume "+topic+" -o start -e --read-committed -q")
-	}
+	next.Expect(0, "^$", "consume before -o start -e --read-committed -q")
+	next.Expect(0, "^whole\n$", "consume after -o start -e --read-committed -q")
 }

@@ -126,6 +126,13 @@ func (f *fleet) wantLevel(level int) {
 	}
 }
 
+func (f *fleet) wantBlocked(reason string) {
+	f.T.Helper()
+	if got := f.upgrade(); got.exit != 4 || got.Upgraded || !strings.Contains(got.stderr, reason) {
+		f.T.Fatalf("cluster upgrade: %+v, want exit status 4 and %q", got, reason)
+	}
+}
+
 // wantExit starts a broker and expects it to exit with an error whose last line contains reason.
 func wantExit(t testing.TB, b *cluster.Broker, reason string) {
 	t.Helper()

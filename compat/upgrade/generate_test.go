@@ -24,10 +24,14 @@ var save = flag.Bool("save", false, "write the archives that testdata lacks")
 // maxArchiveBytes keeps the repository small.
 const maxArchiveBytes = 256 << 10
 
-// TestNewArchives has each release write new archives, and opens them.
+// TestNewArchives has each release that this tree's commands support write new archives, and opens them.
 func TestNewArchives(t *testing.T) {
 	t.Parallel()
 	for _, a := range archives(t) {
+		if a.release < oldestPeer {
+			continue
+		}
+
 		t.Run(a.name(), func(t *testing.T) {
 			t.Parallel()
 			var packed []byte

@@ -14,10 +14,10 @@ import (
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-// TestGroupsOfUsersNeedLevel7 also rolls back after a member has become an author.
+// TestGroupsOfUsersNeedLevel7 also restarts after a member has become an author.
 func TestGroupsOfUsersNeedLevel7(t *testing.T) {
 	t.Parallel()
-	issuer, previous, current := site.NewIssuer(t), cluster.Release03Binary(t), cluster.Binary(t)
+	issuer, previous, current := site.NewIssuer(t), release(t, 3), cluster.Binary(t)
 	s := site.New(t, 1, cluster.Options{Binary: previous, Overrides: append(issuer.Settings(), "sluice.http.listeners=",
 		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER", "sluice.oauthbearer.groups.claim=groups",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin;Group:sre",
@@ -32,7 +32,6 @@ func TestGroupsOfUsersNeedLevel7(t *testing.T) {
 	admin.Sluice("topic create t -p 1")
 	admin.Sluice("topic create v -c view.source=t -c view.filter=key='k'")
 	admin.Sluice("acl create --principal Group:staff --topic t --operation read")
-	run(previous)
 	run(current)
 	cleared := admin.Problem("groups_unused")
 	member.Expect(5, "", "consume -e t")

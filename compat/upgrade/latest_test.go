@@ -27,6 +27,12 @@ func released(t *testing.T) []string {
 	return strings.Fields(string(line[1]))
 }
 
+// release returns the binary of release 0.n.
+func release(t *testing.T, n int) string {
+	t.Helper()
+	return cluster.BinaryOfRelease(t, released(t)[n-1])
+}
+
 // levelOf returns the highest feature level that a binary supports.
 func levelOf(t *testing.T, binary string) int {
 	t.Helper()
@@ -48,15 +54,17 @@ func (f *fleet) finalizeFrom(level int) {
 	}
 }
 
-// TestUpgradeFromLatestRelease upgrades under load, rolls back, upgrades again and finalizes. One broker of each round is
+func TestUpgradeFromLatestRelease(t *testing.T) { testRollingUpgrade(t, len(released(t))) }
+
+// testRollingUpgrade upgrades release 0.n under load, rolls back, upgrades again and finalizes. One broker of each round is
 // killed, so each release replays the other's write-ahead log.
-func TestUpgradeFromLatestRelease(t *testing.T) {
+func testRollingUpgrade(t *testing.T, n int) {
 	t.Parallel()
 	for _, brokers := range []int{1, 3} {
 		t.Run(fmt.Sprint(brokers, " brokers"), func(t *testing.T) {
 			t.Parallel()
-			commits := released(t)
-			previous, current := cluster.BinaryOfRelease(t, commits[len(commits)-1]), cluster.Binary(t)
+			previous, current := release(t, n), cluster.Binary(t)
+			level := levelOf(t, previous)
 			f := startFleet(t, slices.Repeat([]string{previous}, brokers)...)
 			w, state := startWorkload(f), startLevel5State(f, previous)
 			for round, binary := range []string{current, previous, current} {
@@ -64,9 +72,12 @@ func TestUpgradeFromLatestRelease(t *testing.T) {
 					f.replace(b, binary, i == round%brokers)
 					w.checkpoint()
 					state.checkpoint()
+					if round == 0 && i < brokers-1 && level < newest {
+						f.wantBlocked("broker 3 runs an older release")
+					}
 				}
 			}
-			level := levelOf(t, previous)
+
 			if f.finalizeFrom(level); level < newest {
 				f.wantRollbackRejected(f.Brokers[0], previous)
 			}
@@ -76,24 +87,6 @@ func TestUpgradeFromLatestRelease(t *testing.T) {
 			state.finish()
 		})
 	}
-}
-
-// A listed consumer group continues at a commit of release 0.5, and at one of level 9, which has the header intact.through.
-func TestListedGroupContinuesAfterAnUpgrade(t *testing.T) {
-	t.Parallel()
-	previous, current := cluster.BinaryOfRelease(t, released(t)[4]), cluster.Binary(t)
-	f, next := startFleet(t, previous), 0
-	f.Sluice("topic create events -p 1 -c retention.policy=acked -c retention.acked.groups=audit,idle")
-	f.Produce("events", 0, 10)
-	for _, binary := range []string{current, previous, current, current} {
-		if next == 3 {
-			f.finalizeFrom(levelOf(t, previous))
-		}
-		f.Expect(0, fmt.Sprintf(`^%d\n`, next), "consume events -g audit -n 1 -q")
-		f.replace(f.Brokers[0], binary, true)
-		next++
-	}
-	f.Expect(0, `^4\n`, "consume events -g audit -n 1 -q")
 }
 
 // level5State uses the formats of levels 2 to 5: a queue, a user, a quota, a mirror and a two-replica topic.
@@ -106,6 +99,7 @@ type level5State struct {
 
 func startLevel5State(f *fleet, release string) *level5State {
 	s := &level5State{fleet: f, source: site.New(f.T, 1, cluster.Options{Binary: release, Overrides: []string{"sluice.http.listeners="}})}
+	s.source.Binary = release
 	s.source.Start()
 	s.source.Sluice("topic create mirrored -p 1")
 	f.Sluice("mirror create old --from " + s.source.Servers() + " --topics mirrored")

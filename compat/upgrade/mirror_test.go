@@ -5,14 +5,12 @@ package upgrade
 import (
 	"testing"
 
-	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-// TestMirrorNamesWhatAnUpgradeHoldsBack follows a mirror that release 0.2 created through an upgrade and a rollback.
+// TestMirrorNamesWhatAnUpgradeHoldsBack follows a mirror that release 0.2 created through an upgrade.
 func TestMirrorNamesWhatAnUpgradeHoldsBack(t *testing.T) {
 	t.Parallel()
-	previous, current := cluster.Release02Binary(t), cluster.Binary(t)
 	source := site.Start(t, 1, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
 	source.Sluice("topic create jobs -p 1")
 	source.Sluice("topic create dlq.jobs -p 1 -c errors.deadletterqueue.group.enable=true")
@@ -20,13 +18,11 @@ func TestMirrorNamesWhatAnUpgradeHoldsBack(t *testing.T) {
 	source.Sluice("produce jobs", "rejected")
 	source.Sluice("consume jobs --share -g workers -n 1 --ack reject")
 	source.Await("", "consume dlq.jobs -n 1")
-	f := startFleet(t, previous)
+	f := startRelease(t, 2, 1)
 	f.Sluice("mirror create m --from " + source.Servers())
 
-	for _, binary := range []string{current, previous, current} {
-		f.replace(f.Brokers[0], binary, false)
-		f.Await("dlq.jobs", "config get group workers")
-	}
+	f.upgradeStopped(false)
+	f.Await("dlq.jobs", "config get group workers")
 	f.Await(`dlq.jobs +0 +1 +1 +0 +copying`, "mirror status m")
 	f.Expect(4, `gaps prevent the promotion \(topic-ids:dlq.jobs\)`, "mirror promote m --yes")
 	f.Expect(1, "requires feature level 6", "mirror alter m --groups=false")

@@ -16,15 +16,12 @@ import (
 
 const restoredTopic = "orders"
 
-// startUnfinalized starts this release at level 1 on three brokers, with one record that the previous release wrote.
+// startUnfinalized starts this release at level 1 on three brokers, with one record that release 0.1 wrote.
 func startUnfinalized(t *testing.T) *fleet {
-	previous := cluster.ReleasedBinary(t)
-	f := startFleet(t, previous, previous, previous)
+	f := startRelease(t, 1, 3)
 	site.Must(t, f.createTopic(restoredTopic, 1))
 	f.produceKey("old")
-	for _, b := range f.Brokers {
-		f.replace(b, cluster.Binary(t), false)
-	}
+	f.upgradeStopped(false)
 	f.awaitHTTP(f.Brokers[0], "/api/v1/safe-to-restart")
 	return f
 }

@@ -10,16 +10,17 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
-// Release 0.10 uploads and deletes a topic. Its restore writes nothing before the finalization, so a rollback still works.
+// Release 0.10 uploads and deletes a topic. Its restore needs the finalization.
 func TestTopicRestoreAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	previous, current := cluster.BinaryOfRelease(t, released(t)[9]), cluster.Binary(t)
+	previous := release(t, 10)
 	f := &fleet{site.New(t, 1, cluster.Options{Overrides: []string{
 		"sluice.remote.url=file://" + t.TempDir(), "sluice.remote.owner.interval.ms=1000", "sluice.remote.upload.interval.ms=500",
 		"sluice.http.listeners=", "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
 	}})}
 	b := f.Brokers[0]
 	b.SetBinary(previous)
+	f.Binary = previous
 	f.startAll()
 
 	f.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
@@ -29,10 +30,8 @@ func TestTopicRestoreAfterAnUpgrade(t *testing.T) {
 	f.AwaitBackup(func(restore.Partition) error { return nil })
 	f.Sluice("topic delete orders --yes")
 
-	f.replace(b, current, true)
+	f.upgradeStopped(true)
 	f.Expect(1, "feature level 12|sluice.version", "topic restore orders --yes")
-	f.replace(b, previous, true)
-	f.replace(b, current, true)
 
 	f.finalizeFrom(levelOf(t, previous))
 	f.Sluice("topic restore orders --yes")

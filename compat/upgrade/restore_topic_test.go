@@ -1,3 +1,5 @@
+//go:build upgrade
+
 package upgrade
 
 import (
@@ -10,7 +12,7 @@ import (
 // Release 0.11 neither closes a copy nor has a pause to end.
 func TestTopicRestoreBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
-	s := site.New(t, 1, cluster.Options{Binary: cluster.BinaryOfRelease(t, released(t)[firstWithTopicRestore-1]), Overrides: []string{
+	s := site.New(t, 1, cluster.Options{Binary: release(t, firstWithTopicRestore), Overrides: []string{
 		"sluice.remote.url=file://" + t.TempDir(), "sluice.remote.owner.interval.ms=1000", "sluice.remote.upload.interval.ms=500",
 		"sluice.http.listeners=",
 	}})

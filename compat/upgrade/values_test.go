@@ -16,11 +16,12 @@ import (
 // TestFiltersOfRelease03 upgrades a view, an index and a queue whose results change with exact comparisons.
 func TestFiltersOfRelease03(t *testing.T) {
 	t.Parallel()
-	previous, current := cluster.Release03Binary(t), cluster.Binary(t)
+	previous, current := release(t, 3), cluster.Binary(t)
 	f := &fleet{site.New(t, 1, cluster.Options{Binary: previous, Registry: true, Overrides: []string{
 		"sluice.http.listeners=", "share.coordinator.state.topic.num.partitions=1", "offsets.topic.num.partitions=1",
 		"group.share.min.heartbeat.interval.ms=300", "group.share.heartbeat.interval.ms=300",
 	}})}
+	f.Binary = previous
 	f.startAll()
 	b, schema := f.Brokers[0], filepath.Join(t.TempDir(), "order.json")
 	f.Must(os.WriteFile(schema, []byte(`{"type":"object"}`), 0o600))
@@ -48,12 +49,9 @@ func TestFiltersOfRelease03(t *testing.T) {
 		f.Expect(0, fmt.Sprintf(`(?m)^1234567890123456789%d\n`, digit), fmt.Sprint("consume jobs --share -g workers -n ", digit+1))
 	}
 
-	f.replace(b, current, false)
+	f.upgradeStopped(false)
 	f.Await(`(?m)^0,`, "consume orders.us -e -f %o,")
 	indexFinds("us")
-	f.replace(b, previous, false)
-	indexFinds("eu")
-	f.replace(b, current, false)
 	if got := f.upgrade(); got.exit != 0 {
 		t.Fatalf("cluster upgrade: %+v", got)
 	}

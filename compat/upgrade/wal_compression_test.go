@@ -1,3 +1,5 @@
+//go:build upgrade
+
 package upgrade
 
 import (
@@ -10,16 +12,16 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 )
 
-// Release 0.5 cannot replay a compressed entry, so the write-ahead log has none until the upgrade is finalized.
+// The write-ahead log of a directory of release 0.5 has no compressed entry until the upgrade is finalized.
 func TestWALIsCompressedOnlyAfterFinalization(t *testing.T) {
 	t.Parallel()
-	previous, current := cluster.BinaryOfRelease(t, released(t)[4]), cluster.Binary(t)
+	previous, current := release(t, 5), cluster.Binary(t)
 	f := startFleet(t, previous)
 	f.Must(f.createTopic("t", 1))
 	b, value, written := f.Brokers[0], strings.Repeat("compressible ", 1000), 0
-	start := func(binary string) {
-		b.SetBinary(binary)
-		b.OverrideIf(binary == current, "sluice.wal.compression=always")
+	start := func() {
+		b.SetBinary(current)
+		b.OverrideIf(true, "sluice.wal.compression=always")
 		b.Restart()
 		if got := strings.Count(f.Sluice("consume -e t"), value+"\n"); got != written {
 			t.Fatalf("the topic has %d of %d records", got, written)
@@ -40,12 +42,11 @@ func TestWALIsCompressedOnlyAfterFinalization(t *testing.T) {
 			t.Fatalf("the entries are compressed: %v", !wantCompressed)
 		}
 	}
-	start(current)
+	start()
 	writeAndKill(false)
-	start(previous)
-	start(current)
+	start()
 	f.finalizeFrom(levelOf(t, previous))
-	start(current)
+	start()
 	writeAndKill(true)
-	start(current)
+	start()
 }

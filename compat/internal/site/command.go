@@ -30,13 +30,18 @@ func (r Result) Err() error {
 }
 
 // Command returns sluice with exactly these arguments, for the test to start. It is killed after Patience.
-func Command(t testing.TB, args ...string) *process.Cmd {
+func Command(t testing.TB, args ...string) *process.Cmd { return commandOf(t, "", args) }
+
+func commandOf(t testing.TB, binary string, args []string) *process.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
 	t.Cleanup(cancel)
 	if process.Simulated() {
 		return process.Command(ctx, nil, args...)
 	}
-	return process.Command(ctx, []string{cluster.Binary(t)}, args...)
+	if binary == "" {
+		binary = cluster.Binary(t)
+	}
+	return process.Command(ctx, []string{binary}, args...)
 }
 
 // online splits a line at spaces, and adds the site's addresses and timeout.
@@ -51,7 +56,7 @@ func (s *Site) online(line string) []string {
 // Exec runs sluice with exactly these arguments and this standard input. Offline commands need it.
 func (s *Site) Exec(input string, args ...string) Result {
 	var stdout, stderr strings.Builder
-	cmd := Command(s.T, args...)
+	cmd := commandOf(s.T, s.Binary, args)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &stdout, &stderr
 	if err := cmd.Start(); err != nil {
 		stderr.WriteString(err.Error())
@@ -61,7 +66,7 @@ func (s *Site) Exec(input string, args ...string) Result {
 }
 
 // Command returns a command against the site for the test to start. Arguments are separated by spaces.
-func (s *Site) Command(line string) *process.Cmd { return Command(s.T, s.online(line)...) }
+func (s *Site) Command(line string) *process.Cmd { return commandOf(s.T, s.Binary, s.online(line)) }
 
 // Try runs a command against the site, with lines as its input. Arguments are separated by spaces.
 func (s *Site) Try(line string, input ...string) Result {

@@ -26,6 +26,8 @@ type Site struct {
 	ClientOpts []kgo.Opt
 	// Timeout is the --timeout of commands that do not set one. Zero leaves the command's default.
 	Timeout time.Duration
+	// Binary, if set, runs the commands in place of this tree's binary. A broker of release 0.10 or older needs its own.
+	Binary string
 
 	login []string // the flags of As
 }
