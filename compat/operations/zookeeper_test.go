@@ -11,7 +11,11 @@ import (
 func TestABrokerOfAZooKeeperClusterSaysThatItIsAlone(t *testing.T) {
 	const connect = "zookeeper.connect=zookeeper:2181"
 	bubble.Test(t, func(t *testing.T) {
-		s := site.Start(t, 1, "node.id=2", connect)
+		// Only a data directory that exists can start in this way.
+		s := site.Start(t, 1, "node.id=2")
+		s.Stop()
+		s.Brokers[0].OverrideIf(true, connect)
+		s.Start()
 		cleared := s.Problem("zookeeper_ignored")
 		s.Expect(0, `warning: node 2 is a cluster of its own.*sluice\.seeds`, "cluster health")
 

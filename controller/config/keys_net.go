@@ -87,7 +87,8 @@ var netKeys = []Key{
 	},
 	{
 		Name: "listeners", Type: List, Default: "PLAINTEXT://:9092", Update: PerBroker, FeatureLevel: 5,
-		Doc: "The addresses to listen on, as NAME://host:port; an empty host means all interfaces.",
+		Doc: "The addresses to listen on, as NAME://host:port; an empty host means all interfaces. Outside the images, the default " +
+			"binds only loopback unless an advertised address, a seed or the peer listener names another host.",
 	},
 	{
 		Name: "max.connection.creation.rate", Type: Int, Default: "2147483647", Valid: atLeast(0),

@@ -44,6 +44,9 @@ func (l *Layers) at(name string, src Source) (value string, ok bool) {
 		if k, known := find(brokerKeys, name); known && !k.Null {
 			value, ok = k.Default, true
 		}
+		if name == "listeners" && l.static != nil {
+			value = l.static.defaultListeners()
+		}
 	}
 	return value, ok
 }

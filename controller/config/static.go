@@ -20,6 +20,8 @@ type Layer struct {
 	Values map[string]string
 	// Defaults marks values that the user has not chosen, so that overriding them causes no warning.
 	Defaults bool
+	// AllInterfaces makes the default listener bind all interfaces whatever DefaultHost says, as a container needs.
+	AllInterfaces bool
 
 	notLatin1 []string     // see ReadLayer
 	repeated  []assignment // the values that Set has replaced
@@ -40,6 +42,8 @@ type Static struct {
 	values map[string]string // canonical spelling
 	origin map[string]string // key -> name of its layer
 	chosen []assignment      // the values of the user that no other static one overrides
+
+	allInterfaces bool
 }
 
 // NewStatic checks and joins layers; a later layer wins. An unknown key is a warning with the
@@ -47,6 +51,7 @@ type Static struct {
 func NewStatic(layers ...Layer) (*Static, []Warning, error) {
 	s := &Static{values: make(map[string]string), origin: make(map[string]string)}
 	for _, layer := range layers {
+		s.allInterfaces = s.allInterfaces || layer.AllInterfaces
 		for name, value := range layer.Values {
 			s.values[name], s.origin[name] = value, layer.Name
 		}
@@ -135,6 +140,7 @@ func (s *Static) Lookup(name string) (value, layer string, ok bool) {
 func (s *Static) With(layer string, values map[string]string) *Static {
 	next := &Static{values: maps.Collect(maps.All(s.values)), origin: maps.Collect(maps.All(s.origin))} // s may be the zero value.
 	next.chosen = s.chosen
+	next.allInterfaces = s.allInterfaces
 	for name, value := range values {
 		next.values[name], next.origin[name] = value, layer
 	}

@@ -47,6 +47,8 @@ type broker struct {
 	unsynced bool
 	// temporary is true for dev, which deletes its data and stops with its terminal.
 	temporary bool
+	// allInterfaces is true if dev's listeners bind all interfaces unless a setting names their host.
+	allInterfaces bool
 	// underSystemd selects the advice and the exit statuses that suit a unit.
 	underSystemd bool
 	// inImage is true in Sluice's container images.
@@ -165,7 +167,9 @@ func (e *env) serve(b broker) error {
 
 // settings reads the configuration, and sets the data directory if it is open.
 func (e *env) settings(b *broker) (*config.Static, error) {
-	loaded, err := e.brokerConfig(b.layers, b.dir)
+	loaded, err := e.loadConfig(startup.Input{
+		Layers: b.layers, Dir: b.dir, Starts: true, Development: b.temporary, AllInterfaces: b.allInterfaces,
+	})
 	for _, w := range loaded.Warnings {
 		b.log.Warn(w.Text)
 	}

@@ -27,6 +27,7 @@ type devFlags struct {
 	readyFile string
 	demo      bool
 	host      string // of the default listeners; "" means all interfaces
+	derived   bool   // the listeners follow from the advertised ones, or from Kafka's older settings
 }
 
 func (e *env) devCommand() *cobra.Command {
@@ -36,7 +37,7 @@ func (e *env) devCommand() *cobra.Command {
 		Short: "Run a temporary broker for development and tests",
 		Long: `Data is stored in a temporary directory and is deleted on exit. Nothing is synced unless you set sluice.durability.
 It has no authentication and listens on 127.0.0.1, or on the address in SLUICE_DEV_HOST. It listens on all interfaces
-in a container whose main process it is, or if advertised.listeners is set. --override listeners=... takes precedence.
+in a container whose main process it is, or if it advertises another host. --override listeners=... takes precedence.
 For test scripts, --ready-file writes a JSON file as soon as clients can connect:
 {"bootstrap":"127.0.0.1:41234","http":["http://127.0.0.1:41235/"],"schema_registry":["http://127.0.0.1:41236"],
 "cluster_id":"...","pid":4711}`,
@@ -65,6 +66,7 @@ func (e *env) dev(o devFlags) (err error) {
 		return err
 	}
 	o.host = devHost(e.getenv("SLUICE_DEV_HOST"), os.Getpid(), given)
+	o.derived = e.getenv("SLUICE_DEV_HOST") == "" && impliesListeners(given)
 	layers, err := o.layers(given)
 	if err != nil {
 		return err
@@ -91,7 +93,8 @@ func (e *env) dev(o devFlags) (err error) {
 	}
 	return e.serve(broker{
 		layers: layers, dir: dir, temporary: true, log: e.logger(true), otherPort: "--port 19092, or --port 0 for a free port",
-		unsynced: !slices.ContainsFunc(given, func(l config.Layer) bool { return l.Values["sluice.durability"] != "" }),
+		allInterfaces: o.host == "",
+		unsynced:      !slices.ContainsFunc(given, func(l config.Layer) bool { return l.Values["sluice.durability"] != "" }),
 		ready: func(s *screen) (err error) {
 			if !e.quiet {
 				s.text(e.stderr)
@@ -119,7 +122,7 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 	}}
 	maps.Copy(dev.Values, o.registry(given))
 	if !o.portSet {
-		if o.host != "" {
+		if o.host != "" && !o.derived {
 			dev.Values["listeners"] = o.listener(o.port)
 		}
 		return append([]config.Layer{dev}, given...), nil

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strconv"
@@ -11,21 +12,36 @@ import (
 const devLoopback = "127.0.0.1"
 
 // devHost returns the host of dev's default listeners, or "" for all interfaces. Clients reach a container, or a broker
-// that advertises an address, from outside.
+// that advertises another host, from outside.
 func devHost(chosen string, pid int, given []config.Layer) string {
 	if net.ParseIP(chosen).IsUnspecified() {
 		return ""
 	} else if chosen != "" || pid == 1 {
 		return chosen
 	}
-	for _, layer := range given {
-		for _, key := range []string{"advertised.listeners", "advertised.host.name", "advertised.port", "host.name", "port"} {
-			if layer.Values[key]+layer.Values["cfg."+key] != "" {
-				return ""
-			}
-		}
+	if host := givenValue(given, "host.name"); host != "" {
+		return host
 	}
-	return devLoopback
+
+	advertised := givenValue(given, "advertised.listeners")
+	if host := givenValue(given, "advertised.host.name"); advertised == "" && host+givenValue(given, "advertised.port") != "" {
+		advertised = net.JoinHostPort(host, defaultPort)
+	}
+	return config.DefaultHost(func(key string) string { return map[string]string{"advertised.listeners": advertised}[key] })
+}
+
+// impliesListeners reports whether the settings have a key from which a start derives the listeners.
+func impliesListeners(given []config.Layer) bool {
+	keys := []string{"advertised.listeners", "advertised.host.name", "advertised.port", "host.name", "port"}
+	return slices.ContainsFunc(keys, func(key string) bool { return givenValue(given, key) != "" })
+}
+
+// givenValue returns the value of a key in the last layer that has it, also in Bitnami's form.
+func givenValue(given []config.Layer, key string) (value string) {
+	for _, layer := range given {
+		value = cmp.Or(layer.Values["cfg."+key], layer.Values[key], value)
+	}
+	return value
 }
 
 func (o *devFlags) listener(port uint16) string {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -66,21 +67,26 @@ func TestDevListeners(t *testing.T) {
 		{pid: 1, kafka: "PLAINTEXT://:9092", registry: ":8081"},
 		{pid: 7, chosen: "0.0.0.0", kafka: "PLAINTEXT://:9092", registry: ":8081"},
 		{pid: 7, key: "advertised.listeners", value: "PLAINTEXT://broker:9092", kafka: "PLAINTEXT://:9092", registry: ":8081"},
+		{pid: 7, key: "advertised.listeners", value: "PLAINTEXT://localhost:9092", kafka: "PLAINTEXT://127.0.0.1:9092", registry: "127.0.0.1:8081"},
+		{pid: 1, key: "advertised.listeners", value: "PLAINTEXT://localhost:9092", kafka: "PLAINTEXT://:9092", registry: ":8081"},
+		{pid: 7, key: "advertised.host.name", value: "localhost", kafka: "PLAINTEXT://127.0.0.1:9092", registry: "127.0.0.1:8081"},
+		{pid: 7, key: "port", value: "7000", kafka: "PLAINTEXT://127.0.0.1:7000", registry: "127.0.0.1:8081"},
 		{pid: 7, key: "listeners", value: "PLAINTEXT://:19092", kafka: "PLAINTEXT://:19092", registry: ":8081"},
 	} {
 		given := []config.Layer{{Values: map[string]string{}}}
 		if c.key != "" {
 			given[0].Values[c.key] = c.value
 		}
-		o := devFlags{port: 9092, host: devHost(c.chosen, c.pid, given)}
+		o := devFlags{port: 9092, host: devHost(c.chosen, c.pid, given), derived: impliesListeners(given)}
 		layers, err := o.layers(given)
 		if err != nil {
 			t.Fatal(err)
 		}
-		static, _, err := config.NewStatic(layers...)
+		loaded, err := startup.Load(startup.Input{Layers: layers, Getenv: func(string) string { return "" }, AllInterfaces: o.host == ""})
 		if err != nil {
 			t.Fatal(err)
 		}
+		static := loaded.Static
 		if kafka, registry := static.Get("listeners"), static.Get(config.RegistryListenersKey); kafka != c.kafka || registry != c.registry {
 			t.Errorf("%+v: listens on %s and %s", c, kafka, registry)
 		}

@@ -35,7 +35,7 @@ func (b *broker) startError(static *config.Static, err error) error {
 	case errors.Is(err, syscall.EADDRINUSE):
 		other := b.otherPort
 		if other == "" {
-			other = "--override listeners=PLAINTEXT://:19092"
+			other = "--override listeners=PLAINTEXT://localhost:19092"
 		}
 		return failf(exitConflict, "listener address %s is already in use; "+
 			"stop the process using it, or choose another port with %s", listeners, other)

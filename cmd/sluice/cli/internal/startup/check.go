@@ -82,7 +82,8 @@ func (r *reading) checkValues(s *config.Static) {
 	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
 		if s.Get(key) != "" {
 			r.explain(key)
-			r.warnf(key, "%s is NOT ENFORCED because Java classes cannot be loaded: restrict these requests with ACLs", key)
+			r.rejectf("%s cannot be enforced, because Java classes cannot be loaded: restrict these requests with ACLs, and remove the setting",
+				r.asWritten(key))
 		}
 	}
 }
@@ -102,37 +103,55 @@ func linkedPartitions(dir string) []config.Warning {
 	return warnings
 }
 
-// checkReplication reports a configuration that was written for a cluster but starts a single node.
+// checkReplication rejects a configuration that was written for a cluster but would start a single node.
 func (r *reading) checkReplication(s *config.Static) {
-	if peer, _ := s.Peer(); len(peer.Seeds) > 0 {
+	peer, _ := s.Peer()
+	if len(peer.Seeds) > 0 {
 		return
 	}
 	if sole, _ := s.SoleSeed(); sole != "" && !strings.HasPrefix(sole, r.in.Hostname+":") { // The start decides.
 		return
 	}
-	fix := "to form a cluster, set sluice.seeds (--seeds) to the peer listeners of its brokers"
-	var wanted []string
+
+	var keys, wanted, single []string
 	for _, key := range []string{
 		"default.replication.factor", "min.insync.replicas", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
 	} {
 		value, _, _ := s.Lookup(key)
 		if n, _ := strconv.Atoi(value); n > 1 {
-			wanted = append(wanted, key+"="+value)
+			keys = append(keys, key)
+			wanted = append(wanted, r.asWritten(key)+"="+value)
+			single = append(single, r.spell(key, key)+"=1")
 		}
 	}
+
 	key, reason := r.unusedClusterSetting(s)
 	r.explain(key)
+	fix := fmt.Sprintf("to form a cluster, set %s=HOST1:%d,HOST2:%[2]d,HOST3:%[2]d (the peer listeners of its brokers)",
+		r.spell("sluice.seeds", append(keys, key)...), peer.Listener.Port)
 	if key == "zookeeper.connect" {
 		fix = r.clusterSettings()
 	}
-	switch {
+
+	rejectOutsideDevelopment := r.rejectNewf
+	if r.in.Development || r.in.image.development {
+		rejectOutsideDevelopment = r.warnf
+	}
+
+	const alone = "%s %s, so this broker would be a cluster of its own: %s; for a single node, remove %[1]s"
+	switch id, _ := s.NodeOf(); {
 	case key != "" && len(wanted) > 0:
 		r.rejectf("%s %s, so this broker would run as a single node with one replica despite %s: %s; for a single node, remove %[1]s",
 			key, reason, strings.Join(wanted, ", "), fix)
+	case key == "zookeeper.connect" && id > 1: // A sole broker has id 0 or 1.
+		r.rejectNewf(key, alone, r.asWritten(key), reason, fix)
+	case key == "process.roles":
+		rejectOutsideDevelopment(key, alone, r.asWritten(key), reason, fix)
 	case key != "":
 		r.warnf(key, "%s %s, so this broker runs as a single node: %s", key, reason, fix)
 	case len(wanted) > 0:
-		r.warnf("", "no seeds are set, and a single node keeps ONE REPLICA despite %s: %s", strings.Join(wanted, ", "), fix)
+		rejectOutsideDevelopment("", "no seeds are set, and a single node keeps ONE REPLICA despite %s: %s; for a single node, set %s",
+			strings.Join(wanted, ", "), fix, strings.Join(single, " and "))
 	}
 }
 
@@ -152,10 +171,7 @@ func (r *reading) clusterSettings() string {
 	}
 	own := net.JoinHostPort(host, strconv.Itoa(port))
 
-	spell := func(key string) string { return key }
-	if r.source("zookeeper.connect").Name == Environment {
-		spell = variable
-	}
+	spell := func(key string) string { return r.spell(key, "zookeeper.connect") }
 	return fmt.Sprintf("to form a cluster, set %s=%s,HOST2:%d,HOST3:%[3]d (all brokers), %[4]s=%[5]s://:%[3]d, "+
 		"%[6]s=%[2]s (its own entry), and %[7]s=FILE (one secret for all, from openssl rand -base64 32) on each broker",
 		spell("sluice.seeds"), own, port, spell("sluice.peer.listener"), name, spell("sluice.peer.advertised"), spell("sluice.peer.secret.file"))

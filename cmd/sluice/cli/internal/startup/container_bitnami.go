@@ -230,17 +230,18 @@ func (r *reading) setPlainUsers(e endpoint, options string) {
 	}
 }
 
-// interBrokerUser returns no user unless both variables are set, and none that is among the clients' users.
+// interBrokerUser returns no user unless its password is set, and none that is among the clients' users.
 func (r *reading) interBrokerUser(clients []string) (user, password string) {
 	user, userErr := r.bitnamiVariable("KAFKA_INTER_BROKER_USER")
 	password, passwordErr := r.bitnamiVariable("KAFKA_INTER_BROKER_PASSWORD")
+	user = cmp.Or(user, bitnamiUser)
 	err := cmp.Or(userErr, passwordErr)
 	if err == nil && (!jaasName.MatchString(user) || strings.ContainsAny(password, "\"\\\n")) {
 		err = errors.New("its name or its password has a character that JAAS does not allow")
 	}
 
 	switch {
-	case userErr == nil && passwordErr == nil && (user == "" || password == ""):
+	case userErr == nil && passwordErr == nil && password == "":
 	case err != nil:
 		r.warnf("", "the user of KAFKA_INTER_BROKER_USER is not created: %v", err)
 	case !slices.Contains(clients, user):

@@ -58,7 +58,7 @@ func (c container) load(own map[string]string) (Result, error) {
 	return Load(Input{
 		Layers:     []config.Layer{{Name: "server.properties", Values: own}, {Name: Environment, Values: config.FromEnv(environ)}},
 		Getenv:     func(name string) string { return variables[name] },
-		DefaultDir: ownDir, Hostname: "self", Root: ".",
+		DefaultDir: ownDir, Hostname: "self", Root: ".", Starts: true,
 		readMounts: func() mounts.Table { return table },
 	})
 }
@@ -232,6 +232,10 @@ func TestSettingsInAnImage(t *testing.T) {
 		"brokers of a ZooKeeper cluster": {
 			container: container{env: "KAFKA_ZOOKEEPER_CONNECT=z:1 KAFKA_MIN_INSYNC_REPLICAS=2 KAFKA_LISTENERS=PLAINTEXT://:9393 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://k1:9393"},
 			says:      "KAFKA_SLUICE_SEEDS=k1:9394,HOST2:9394,HOST3:9394 (all brokers), KAFKA_SLUICE_PEER_LISTENER=PLAINTEXT://:9394",
+		},
+		"the inter-broker user's default name": {
+			container: container{env: users + "KAFKA_CFG_INTER_BROKER_LISTENER_NAME=A KAFKA_INTER_BROKER_PASSWORD=z"},
+			want:      settings{plainA: `user_user="z"`},
 		},
 		"users of earlier data": {
 			container: container{env: users, files: data("/var/lib/sluice")}, want: settings{plainA: "", "sluice.bootstrap.scram": ""},

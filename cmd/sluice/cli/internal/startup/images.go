@@ -36,7 +36,9 @@ var shellHooks = [][2]string{
 	{"BROKER_ID_COMMAND", "KAFKA_NODE_ID"},
 	{"RACK_COMMAND", "KAFKA_BROKER_RACK"},
 	{"KAFKA_NODE_ID_COMMAND", "KAFKA_NODE_ID"},
+	{"KAFKA_BROKER_ID_COMMAND", "KAFKA_NODE_ID"},
 	{"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND", "KAFKA_CONTROLLER_QUORUM_VOTERS"},
+	{"KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS_COMMAND", "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS"},
 }
 
 // translateImages does the work of the images' start scripts.
@@ -52,6 +54,11 @@ func (r *reading) translateImages() {
 		if r.in.Getenv(hook[0]) != "" {
 			r.rejectf("%s is not supported because the broker runs no shell commands: remove it and set %s", hook[0], hook[1])
 		}
+	}
+	r.checkMountedDir()
+	if r.in.Getenv("KAFKA_KRAFT_CLUSTER_ID_FILE") != "" { // Existing data has another id.
+		r.explain("kraft.cluster.id.file")
+		r.rejectNewf("", "KAFKA_KRAFT_CLUSTER_ID_FILE is not read: remove it, and for a new cluster set CLUSTER_ID to the content of the file")
 	}
 	if r.in.Getenv("KAFKA_CLIENT_USERS") != "" && !r.standsInForBitnami() {
 		r.explain("client.users", "client.passwords")

@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 const defaultPort = "9092"
@@ -48,8 +50,18 @@ func (r *reading) translateListeners() {
 	r.deriveListeners()
 	port := cmp.Or(r.get("port"), defaultPort)
 	r.joinHostAndPort("advertised.", r.get("host.name"), port)
-	r.joinHostAndPort("", "", port)
+	r.joinHostAndPort("", r.defaultHost(), port)
 	r.fillAdvertisedHosts()
+}
+
+func (in Input) bindsAll() bool { return in.image.present || in.AllInterfaces }
+
+// defaultHost returns the host of the listeners that no setting gives one, or "" for all interfaces.
+func (r *reading) defaultHost() string {
+	if r.in.bindsAll() {
+		return ""
+	}
+	return config.DefaultHost(r.get)
 }
 
 // joinHostAndPort translates host.name and port, which Kafka read until 3.0 if listeners was not set.
@@ -69,14 +81,14 @@ func (r *reading) joinHostAndPort(prefix, host, port string) {
 	}
 }
 
-// deriveListeners binds each advertised port on all interfaces, as the apache and Confluent images do.
+// deriveListeners binds each advertised port, as the apache and Confluent images do.
 func (r *reading) deriveListeners() {
 	layer, all := r.source("advertised.listeners"), endpoints(r.get("advertised.listeners"))
 	if len(all) == 0 || r.get("listeners")+r.get("host.name")+r.get("port") != "" {
 		return
 	}
 	for i := range all {
-		all[i].host = ""
+		all[i].host = r.defaultHost()
 	}
 	derived := formatEndpoints(all)
 	// Only Confluent's image takes ZooKeeper and advertised listeners without listeners, and it always derives them.
@@ -90,9 +102,11 @@ func (r *reading) deriveListeners() {
 		}
 	case layer.Name == Environment && !r.bitnami:
 		r.set(layer, "listeners", derived)
-		r.warnf("listeners", "KAFKA_LISTENERS is not set, so the broker listens on all interfaces: %s", derived)
+		if r.defaultHost() == "" {
+			r.warnf("listeners", "KAFKA_LISTENERS is not set, so the broker listens on all interfaces: %s", derived)
+		}
 	default:
-		r.rejectf("advertised.listeners is set without listeners: set listeners=%s to listen on all interfaces", derived)
+		r.rejectf("advertised.listeners is set without listeners: set listeners=%s", derived)
 	}
 }
 

@@ -41,6 +41,12 @@ type Input struct {
 	Root string
 	// Lint rejects a misspelt restriction and invalid declarations even if the data directory has data.
 	Lint bool
+	// Starts is true if a broker is about to start with the result. Some input is then rejected unless the directory has data.
+	Starts bool
+	// Development allows a cluster's settings on a single node.
+	Development bool
+	// AllInterfaces makes the default listener bind all interfaces, as it does in the images.
+	AllInterfaces bool
 	// Used stands for a data directory with data, which this process cannot see.
 	Used bool
 
@@ -116,20 +122,24 @@ func translate(in Input) (Result, error) {
 		r.checkValues(result.Static)
 		r.checkReplication(result.Static)
 		r.checkImageDefaults(result.Static)
+		r.checkUnreadFiles()
 		r.suggestRemote(result.Static)
 	}
-	result.Warnings = slices.Concat(r.refine(result.Warnings), r.warnings, linkedPartitions(result.Dir))
+	tolerated, rejected := in.judge(r.unlessUsed, result.Dir)
+	result.Warnings = slices.Concat(r.refine(result.Warnings), r.warnings, tolerated, linkedPartitions(result.Dir))
 	if !exists(result.Dir, MarkerFile) {
 		if literal, ok := r.literal(configuredDir); ok {
 			literal.Warnings = append(literal.Warnings, linkedPartitions(literal.Dir)...)
 			return literal, nil
 		}
 	}
-	return result, errors.Join(append(r.problems, err)...)
+	return result, errors.Join(append(r.problems, rejected, err)...)
 }
 
 func (in Input) resolve(layers []config.Layer) (Result, error) {
-	static, warnings, err := config.NewStatic(slices.Concat([]config.Layer{in.image.defaults}, layers)...)
+	defaults := in.image.defaults
+	defaults.AllInterfaces = in.bindsAll()
+	static, warnings, err := config.NewStatic(slices.Concat([]config.Layer{defaults}, layers)...)
 	result := Result{Static: static, Warnings: warnings}
 	if err == nil {
 		result.Dir = cmp.Or(in.Dir, static.Get("log.dirs"), in.DefaultDir)
@@ -160,7 +170,7 @@ func (r *reading) literal(configuredDir string) (Result, bool) {
 	untranslated := newReading(r.in)
 	untranslated.checkValues(result.Static)
 	untranslated.checkReplication(result.Static)
-	result.Warnings = append(untranslated.refine(result.Warnings), untranslated.warnings...)
+	result.Warnings = slices.Concat(untranslated.refine(result.Warnings), untranslated.warnings, untranslated.unlessUsed)
 	for _, problem := range untranslated.problems {
 		if !slices.Contains(differences, problem.Error()) {
 			differences = append(differences, problem.Error())
@@ -234,6 +244,7 @@ type reading struct {
 	translated []string // keys whose value differs from the literal reading
 	explained  []string // unknown or inert keys that have a specific warning or error
 	problems   []error
+	unlessUsed []config.Warning // see rejectNewf
 	warnings   []config.Warning
 }
 

@@ -69,7 +69,12 @@ func TestAccepted(t *testing.T) {
 		{env: "KAFKA_OPTS=-Djava.security.auth.login.config=jaas.conf JAVA_TOOL_OPTIONS=-Xmx1g"},
 		{env: "KAFKA_HEAP_OPTS=-Xmx1g", warning: "sluice.memory.limit.bytes"},
 		{env: "KAFKA_LOG4J_ROOT_LOGLEVEL=WARN", warning: "log levels"},
-		{env: "KAFKA_PORT=tcp://a:1", settings: "listeners=PLAINTEXT://:9092"},
+		{env: "KAFKA_PORT=tcp://a:1", settings: "listeners=PLAINTEXT://127.0.0.1:9092"},
+		{file: "port=7000", settings: "listeners=PLAINTEXT://127.0.0.1:7000"},
+		{file: "port=7000\nadvertised.host.name=a", settings: "listeners=PLAINTEXT://:7000"},
+		{file: "port=7000\nsluice.seeds=a:7001,b:7001", settings: "listeners=PLAINTEXT://:7000"},
+		{env: "KAFKA_ADVERTISED_LISTENERS=A://localhost:1,B://localhost:2 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT,B:PLAINTEXT",
+			settings: "listeners=A://127.0.0.1:1,B://127.0.0.1:2"},
 	} {
 		got, err := load(t, c.file, c.env)
 		if err != nil {
@@ -107,6 +112,11 @@ func TestRejected(t *testing.T) {
 		{env: "KAFKA_CFG_LISTENERS=SSL://a:1 KAFKA_CFG_SSL_KEYSTORE_LOCATION=a.jks", want: "KAFKA_TLS_CLIENT_AUTH"},
 		{env: "KAFKA_CFG_LISTENERS=PLAINTEXT://a:1", want: "set KAFKA_LOG_DIRS"},
 		{env: "KAFKA_SSL_KEY_CREDENTIALS=absent", want: "KAFKA_SSL_KEY_PASSWORD"},
+		{file: "create.topic.policy.class.name=a", want: "create.topic.policy.class.name"},
+		{env: "KAFKA_ALTER_CONFIG_POLICY_CLASS_NAME=a", want: "KAFKA_ALTER_CONFIG_POLICY_CLASS_NAME"},
+		{env: "KAFKA_BROKER_ID_COMMAND=hostname", want: "KAFKA_NODE_ID"},
+		{env: "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS_COMMAND=a", want: "set KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS"},
+		{env: "KAFKA_MOUNTED_CONF_DIR=/bitnami/kafka", want: "/bitnami/kafka/config"},
 		{env: "RACK_COMMAND=hostname", want: "KAFKA_BROKER_RACK"},
 	} {
 		if _, err := load(t, c.file, c.env); err == nil || !strings.Contains(err.Error(), c.want) {

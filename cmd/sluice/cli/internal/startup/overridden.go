@@ -88,8 +88,16 @@ func (in Input) directoryWarnings(s *config.Static) []config.Warning {
 
 // unreadFiles reports the files of Kafka's images that have other settings than the file that is read.
 func (in Input) unreadFiles() (warnings []config.Warning) {
-	read := slices.IndexFunc(in.Layers, isOwnFile)
-	if read < 0 {
+	for _, layer := range in.unreadLayers() {
+		read := in.Layers[slices.IndexFunc(in.Layers, isOwnFile)]
+		text := fmt.Sprintf("%s is not read, because %s has settings; keep them in one file", layer.Name, read.Name)
+		warnings = append(warnings, config.Warning{Text: text, Ignored: true})
+	}
+	return warnings
+}
+
+func (in Input) unreadLayers() (layers []config.Layer) {
+	if !in.image.standsIn || !slices.ContainsFunc(in.Layers, isOwnFile) {
 		return nil
 	}
 
@@ -97,11 +105,10 @@ func (in Input) unreadFiles() (warnings []config.Warning) {
 		layer, _ := readLayer(in.Root + name) // An unreadable file that nobody needs is no problem.
 		isRead := func(l config.Layer) bool { return maps.Equal(l.Values, layer.Values) }
 		if len(layer.Values) > 0 && !slices.ContainsFunc(in.Layers, isRead) {
-			text := fmt.Sprintf("%s is not read, because %s has settings; keep them in one file", layer.Name, in.Layers[read].Name)
-			warnings = append(warnings, config.Warning{Text: text, Ignored: true})
+			layers = append(layers, layer)
 		}
 	}
-	return warnings
+	return layers
 }
 
 // reportLeftovers names the KAFKA_CFG_ variables that apply here, although the image for which the configuration seems to be

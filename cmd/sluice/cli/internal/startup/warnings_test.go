@@ -24,7 +24,7 @@ func TestWarningsNameEachKeyOnceAsWritten(t *testing.T) {
 		{file: "num.partitons=3", want: []string{"file: unknown key num.partitons"}},
 		{file: "metadata.log.dir=m\nnum.io.threads=1", env: "KAFKA_CFG_NUM_NETWORK_THREADS=1",
 			want: []string{"Sluice: num.io.threads, KAFKA_CFG_NUM_NETWORK_THREADS", "metadata.log.dir is not used"}},
-		{file: "create.topic.policy.class.name=a", want: []string{"NOT ENFORCED"}},
+		{file: "create.topic.policy.class.name=a", rejected: true},
 		{file: "zookeeper.connect=z:2181\nmin.insync.replicas=2", rejected: true},
 		{file: "KAFKA_LOG_DIRS=a\nKAFKA_NODE_ID=1", rejected: true},
 		{file: "Listeners=a\nxyzzy=1", rejected: true, want: []string{"unknown key xyzzy"}},

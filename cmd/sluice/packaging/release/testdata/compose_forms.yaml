@@ -313,4 +313,4 @@ forms:
 
   - name: the second broker of a ZooKeeper cluster
     environment: {<<: *zookeeper, KAFKA_BROKER_ID: 2}
-    check: [sh, -c, "sluice cluster health 2>&1 | grep -q sluice.seeds"]
+    fails: KAFKA_SLUICE_SEEDS

@@ -1,0 +1,81 @@
+package startup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// rejectNewf rejects a start on a new data directory. A broker that has data has run in this way, so it gets a warning.
+func (r *reading) rejectNewf(key, format string, args ...any) {
+	r.unlessUsed = append(r.unlessUsed, config.Warning{Key: key, Text: fmt.Sprintf(format, args...)})
+}
+
+// judge turns the findings of rejectNewf into either warnings or an error.
+func (in Input) judge(findings []config.Warning, dir string) ([]config.Warning, error) {
+	if (!in.Starts && !in.Lint) || in.Used || hasData(dir) {
+		return findings, nil
+	}
+
+	var errs []error
+	for _, f := range findings {
+		errs = append(errs, errors.New(f.Text))
+	}
+	return nil, errors.Join(errs...)
+}
+
+// spell returns a key in the form in which the user gives settings: as a variable in an image or beside other variables.
+func (r *reading) spell(key string, beside ...string) string {
+	if written := r.asVariable(key); written != key { // Bitnami's form would override the plain one.
+		return written
+	}
+	if r.in.image.present || r.source(beside...).Name == Environment {
+		return variable(key)
+	}
+	return key
+}
+
+// checkMountedDir rejects Bitnami's variable for another directory of mounted files, which may demand logins.
+func (r *reading) checkMountedDir() {
+	const name = "KAFKA_MOUNTED_CONF_DIR"
+	dir := strings.TrimRight(r.in.Getenv(name), "/")
+	r.explain("mounted.conf.dir")
+	if dir == "" || dir == bitnamiDirs[0] {
+		return
+	}
+
+	if entries, err := os.ReadDir(r.in.Root + dir); len(entries) > 0 || errors.Is(err, fs.ErrPermission) {
+		r.rejectf("the files in %s are not read, because %s is not supported: mount them at %s, and remove the variable", dir, name, bitnamiDirs[0])
+	}
+}
+
+// checkUnreadFiles rejects a mounted file that loses to another, if only the loser restricts clients.
+func (r *reading) checkUnreadFiles() {
+	for _, layer := range r.in.unreadLayers() {
+		unread := reading{layers: []config.Layer{layer}}
+		for _, key := range []string{"authorizer.class.name", "listeners"} {
+			if unread.restricts(key) && !r.restricts(key) {
+				r.rejectNewf(key, "%s is not read, because another file has settings, so clients would get in despite its %s: "+
+					"keep the settings in one file, or remove the mount", layer.Name, key)
+			}
+		}
+	}
+}
+
+// restricts reports whether a key keeps clients out.
+func (r *reading) restricts(key string) bool {
+	if key != "listeners" {
+		return r.get(key) != ""
+	}
+
+	for _, e := range endpoints(r.get(key)) {
+		if protocol := r.protocol(e); strings.HasPrefix(protocol, "SASL") || protocol == "SSL" {
+			return true
+		}
+	}
+	return false
+}
