@@ -24,6 +24,24 @@ const (
 	MirrorWideACLsKey = "sluice.mirror.wide.acls"
 )
 
+// AuthorizerKey turns the authorizer on with the value StandardAuthorizer, and off with an empty one.
+const (
+	AuthorizerKey      = "authorizer.class.name"
+	StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+)
+
+// LacksAuthorizerChoice reports whether AuthorizerKey is not set, not even to an empty value.
+func (s *Static) LacksAuthorizerChoice() bool {
+	_, set := s.values[AuthorizerKey]
+	return !set
+}
+
+// AuthorizerRemedy returns both ways to start on stored ACLs, with the key spelt as the user must write it.
+func AuthorizerRemedy(key string) string {
+	return fmt.Sprintf("to enforce them, set %s=%s and a super user; to allow every client everything, set %[1]s= with an empty value",
+		key, StandardAuthorizer)
+}
+
 // Authorization holds the settings of the authorizer and the audit log.
 type Authorization struct {
 	Enabled       bool
@@ -74,7 +92,7 @@ func (s *Static) checkAuthorizer() (warnings []Warning, err error) {
 	}
 	if class := s.Get("authorizer.class.name"); !slices.Contains(authorizerClasses, class) {
 		return nil, fmt.Errorf("authorizer.class.name: custom Java class %q is not supported; set %s to enforce ACLs, "+
-			"or remove the setting to allow every client everything", class, authorizerClasses[0])
+			"or an empty value to allow every client everything", class, authorizerClasses[0])
 	}
 	for _, user := range a.SuperUsers {
 		if !strings.Contains(user, ":") {

@@ -2,7 +2,7 @@ package config
 
 // authorizerClasses are the names of Kafka's built-in authorizer, the current one first.
 var authorizerClasses = []string{
-	"org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	StandardAuthorizer,
 	"kafka.security.authorizer.AclAuthorizer",
 	"kafka.security.auth.SimpleAclAuthorizer",
 }
@@ -12,7 +12,8 @@ var authorizerClasses = []string{
 var authorizationKeys = []Key{
 	{
 		Name: "authorizer.class.name", Type: String, Default: "",
-		Doc: "Set to " + authorizerClasses[0] + " to enforce ACLs. If empty, every client may do everything.",
+		Doc: "Set to " + authorizerClasses[0] + " to enforce ACLs. If empty, every client may do everything. " +
+			"It must be set, if only to an empty value, while ACLs are stored.",
 	},
 	{
 		Name: "super.users", Type: String, Default: "", Hidden: true,

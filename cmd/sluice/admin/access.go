@@ -128,7 +128,7 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 	if err := c.broker.Authorizer.Admit(c.actor); err != nil {
 		return nil, rejectf(http.StatusForbidden, kerr.ClusterAuthorizationFailed, "%v", err)
 	}
-	if err := c.broker.Lease.Check(c.actor.Principal); err != nil {
+	if err := c.broker.Exclude(c.actor.Principal); err != nil {
 		return nil, rejectf(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "%v", err)
 	}
 	memory.HoldFrom(r.Context()).SetOwner(memory.OwnerOf(c.actor.Principal.String(), c.actor.Addr))

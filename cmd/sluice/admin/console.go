@@ -131,7 +131,7 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 	if err := src.Broker.Authorizer.Admit(actor); err != nil {
 		return nil, service.Errorf(service.Denied, "%w", err)
 	}
-	if err := src.Broker.Lease.Check(effective(src.Broker, u.Principal)); err != nil {
+	if err := src.Broker.Exclude(effective(src.Broker, u.Principal)); err != nil {
 		return nil, service.Errorf(service.Unavailable, "%w", err)
 	}
 	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: actor.Addr, Expires: u.Expires, Memory: memory.HoldFrom(r.Context())})

@@ -59,6 +59,18 @@ func (r *Request) veto(op acl.Operation, resource acl.Resource) error {
 	return r.broker.authorizers().Veto(r.broker.Authorizer, r.actor(), op, resource)
 }
 
+// Exclude returns an error if this broker cannot tell what a principal may do, because its ACLs are outdated or not enforced.
+func (b *Broker) Exclude(principal acl.Principal) error {
+	if b.unenforced() {
+		return b.authorizers().Exclude(principal)
+	}
+	return b.Lease.Check(principal)
+}
+
+func (b *Broker) unenforced() bool {
+	return b.Authorizer == nil && b.Peers != nil && b.authorizers().Unenforced()
+}
+
 func (b *Broker) authorizers() authz.Nodes {
 	return authz.Nodes{Image: b.Controller.Image(), Self: b.NodeID, Static: b.Config.Static()}
 }

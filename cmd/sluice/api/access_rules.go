@@ -115,7 +115,7 @@ func (b *Broker) authorize(r *Request) bool {
 	if r.rejectRevoked() {
 		return false
 	}
-	if b.Authorizer != nil && b.rejectBlocked(r) || b.Lease.Expired() && b.rejectStale(r) {
+	if b.Authorizer != nil && b.rejectBlocked(r) || (b.Lease.Expired() || b.unenforced()) && b.rejectStale(r) {
 		return false
 	}
 	if b.Authorizer == nil && (b.Peers == nil || !b.authorizers().Lacking()) {
@@ -157,10 +157,10 @@ func (b *Broker) rejectBlocked(r *Request) bool {
 	return true
 }
 
-// rejectStale closes the connection of a client that an expired lease excludes. Clients then try other brokers, whereas
+// rejectStale closes the connection of a client that Exclude rejects. Clients then try other brokers, whereas
 // an authorization error would stop them.
 func (b *Broker) rejectStale(r *Request) bool {
-	err := b.Lease.Check(r.actor().Principal)
+	err := b.Exclude(r.actor().Principal)
 	if err == nil || r.loggingIn || r.Key == int16(kmsg.SASLHandshake) {
 		return false
 	}

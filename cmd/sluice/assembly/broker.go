@@ -166,7 +166,7 @@ func (b *Broker) Start() error {
 	}
 	b.API.Authorizer, b.API.Audit = authz.New(b.o.Config.Static().Authorization(), acls, b.o.Audit).WithJobs(b.Controller.Image), b.o.Audit
 	if b.API.Authorizer == nil && b.Controller.Image().ACLs().Len() > 0 {
-		b.o.Logger.Warn("the cluster has ACLs, but this broker allows every request; set authorizer.class.name", "acls",
+		b.o.Logger.Warn("the cluster has ACLs, but this node has no authorizer; set authorizer.class.name", "acls",
 			b.Controller.Image().ACLs().Len())
 	} else if n := authz.GroupACLs(b.Controller.Image().ACLs(), acl.AnyPermission); n > 0 {
 		b.o.Logger.Info("the cluster has ACLs for groups, which apply to the groups of sluice.oauthbearer.groups.claim", "acls", n)

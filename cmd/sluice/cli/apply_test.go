@@ -156,7 +156,8 @@ func TestApplyAtStart(t *testing.T) {
 		f.applies(declared+"---\ntopics: [{name: state, partitions: 3, config: {cleanup.policy: compact}}]", 0, "no changes")
 		f.stop()
 
-		f = startIn(t, data, "sluice.create.topics=state:1:1,replicated:1:3,more:2:1")
+		const ignoreACLs = "authorizer.class.name="
+		f = startIn(t, data, ignoreACLs, "sluice.create.topics=state:1:1,replicated:1:3,more:2:1")
 		f.applies("topics: [{name: state, partitions: 3}, {name: more, partitions: 2}]", 0, "no changes")
 		f.ok("a\n", "produce", "more")
 		f.stop()
@@ -165,7 +166,7 @@ func TestApplyAtStart(t *testing.T) {
 		if err := os.WriteFile(file, []byte("topics: [{name: more, partitions: 1, config: {retention.bytes: 1}}, {name: new}]"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		f = startIn(t, data, "sluice.apply.file="+file)
+		f = startIn(t, data, ignoreACLs, "sluice.apply.file="+file)
 		if export := f.ok("", words("export --only topics")...); strings.Contains(export, "retention.bytes") || !strings.Contains(export, "name: new") {
 			t.Errorf("after the restart:\n%s", export)
 		}
@@ -175,7 +176,7 @@ func TestApplyAtStart(t *testing.T) {
 		if err := os.WriteFile(file, []byte("topics: [{name: orders.eu}, {name: other}]"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		f = startIn(t, data, "sluice.apply.file="+file)
+		f = startIn(t, data, ignoreACLs, "sluice.apply.file="+file)
 		if r := f.run("", "cluster", "health"); r.code != 0 || !strings.Contains(r.out, "not applied: orders.eu: ") {
 			t.Errorf("health: exit %d: %s%s", r.code, r.out, r.errOut)
 		}
@@ -186,7 +187,7 @@ func TestApplyAtStart(t *testing.T) {
 		if err := os.WriteFile(file, []byte("topics:\n  - nam: a\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		f = startIn(t, data, "sluice.apply.file="+file)
+		f = startIn(t, data, ignoreACLs, "sluice.apply.file="+file)
 		if r := f.run("", "cluster", "health"); r.code != 0 || !strings.Contains(r.out, "cluster.yaml: line 2: ") {
 			t.Errorf("health with an invalid file: exit %d: %s%s", r.code, r.out, r.errOut)
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
@@ -26,6 +27,10 @@ func (b *broker) startError(static *config.Static, err error) error {
 	listeners, inWALDir := static.Get("listeners"), strings.Contains(err.Error(), "sluice.wal.dir: ")
 	advice := b.accessAdvice(err)
 	switch {
+	case errors.Is(err, authz.ErrUnenforced) && b.inImage:
+		return usagef("%w: %s", authz.ErrUnenforced, config.AuthorizerRemedy("KAFKA_AUTHORIZER_CLASS_NAME"))
+	case errors.Is(err, authz.ErrUnenforced):
+		return usagef("%w", err)
 	case errors.Is(err, host.ErrPortConflict):
 		return failf(exitConflict, "%w", err)
 	case errors.Is(err, syscall.EADDRINUSE) && strings.Contains(err.Error(), "sluice.http."):

@@ -226,6 +226,9 @@ func (n *Node) assemble(ctx context.Context) error {
 	} else if err := n.awaitRegistration(ctx); err != nil {
 		return err
 	}
+	if err := n.authorizers().CheckStart(); err != nil {
+		return err
+	}
 	if err := n.parts.Start(); err != nil {
 		return err
 	}

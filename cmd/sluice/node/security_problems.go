@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
@@ -31,9 +32,13 @@ func (n *Node) groupsProblem(nodes authz.Nodes) (p host.Problem, found bool) {
 	return p, (ignores || hasLogin && loginClaim == "") && authz.GroupACLs(nodes.Image.ACLs(), acl.Deny) > 0
 }
 
+func (n *Node) authorizers() authz.Nodes {
+	return authz.Nodes{Image: n.controller.Image(), Self: n.controller.NodeID(), Static: n.o.Static}
+}
+
 // securityProblems reports where this node admits more than the other nodes, or more than it is meant to in the end.
 func (n *Node) securityProblems() (all []host.Problem) {
-	nodes := authz.Nodes{Image: n.controller.Image(), Self: n.controller.NodeID(), Static: n.o.Static}
+	nodes := n.authorizers()
 	add := func(p host.Problem) { all = append(all, p) }
 	if n.cluster != nil && n.o.Static.Get(previousPeerKey) != "" {
 		add(host.Problem{
@@ -46,11 +51,17 @@ func (n *Node) securityProblems() (all []host.Problem) {
 	if p, ok := n.groupsProblem(nodes); ok && own.Enabled {
 		add(p)
 	}
-	if !own.Enabled && nodes.Lacking() {
+	if nodes.Unenforced() {
+		add(host.Problem{
+			Kind:   "authorizer_missing",
+			Text:   fmt.Sprintf("%v on node %d, so it serves only the other nodes' super users", authz.ErrUnenforced, nodes.Self),
+			Remedy: config.AuthorizerRemedy(config.AuthorizerKey) + "; then restart the node",
+		})
+	} else if !own.Enabled && nodes.Lacking() {
 		add(host.Problem{
 			Kind: "authorizer_missing", Text: nodes.WhyLacking() + ", so it enforces no ACLs",
 			Remedy: fmt.Sprintf("give node %d the authorizer.class.name and super.users of the other nodes, and restart it; "+
-				"to turn ACLs off, remove authorizer.class.name from all nodes and finalize any upgrade", nodes.Self),
+				"to turn ACLs off, set an empty authorizer.class.name on all nodes and finalize any upgrade", nodes.Self),
 		})
 	}
 	for _, other := range nodes.Image.Nodes() {

@@ -107,6 +107,8 @@ final class Settings {
             settings.put("authorizer.class.name", STANDARD_AUTHORIZER);
             settings.putIfAbsent("super.users", "User:ANONYMOUS");
         }
+        // As in Kafka, a node without an authorizer ignores stored ACLs.
+        settings.putIfAbsent("authorizer.class.name", "");
         if (node.hasAuthorizer()) {
             settings.merge("super.users", "User:" + Listeners.HARNESS_USER, (old, added) -> old + ";" + added);
         }

@@ -232,8 +232,8 @@ var sections = []struct {
 				"It is a warning for an extra listener that advertises its own port at localhost.",
 			Remedy: "Give each broker its own host or port in `advertised.listeners`, and restart it."},
 		{Name: "authorizer_missing", Severity: Error, Readers: Public, Page: "security/acls",
-			Cause: "A node has no authorizer, but [another has](../security/acls.md#nodes-that-differ). It enforces no ACLs and serves no " +
-				"administrative request.",
+			Cause: "A node has no authorizer, but [another has](../security/acls.md#nodes-that-differ). It serves no administrative " +
+				"request, and only super users if ACLs are stored and the setting is missing.",
 			Remedy: "Give it the other nodes' settings and restart it."},
 		{Name: "authorizer_differs", Severity: either, Readers: Public, Page: "security/acls",
 			Cause:  "A node allows everyone (error) or has a super user (warning), and another does not.",

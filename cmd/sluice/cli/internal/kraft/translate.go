@@ -206,8 +206,11 @@ func (t *translation) addAdvice() {
 	if t.before.NextProducerID() > 0 && t.kafka.nextProducer > 0 {
 		t.warnf("producers that started after the first import may have ids that Kafka used; restart them before they write to imported topics")
 	}
-	if t.ACLs+t.Credentials > 0 {
-		t.warnf("ACLs and SCRAM credentials protect nothing until the broker has authorizer.class.name and a SASL listener")
+	if t.ACLs > 0 {
+		t.warnf("because of the ACLs, the broker starts only with authorizer.class.name")
+	}
+	if t.Credentials > 0 {
+		t.warnf("SCRAM credentials protect nothing until the broker has a SASL listener")
 	}
 	otherwise := "or topics that rely on them lose records older than 7 days"
 	if t.draft.Image.SettingsUnconfirmed() {

@@ -138,7 +138,7 @@ func (r *reading) checkReplication(s *config.Static) {
 		rejectOutsideDevelopment = r.warnf
 	}
 
-	const alone = "%s %s, so this broker would be a cluster of its own: %s; for a single node, remove %[1]s"
+	const alone = "%s %s, so without seeds this broker would be a cluster of its own: %s; for a single node, remove %[1]s"
 	switch id, _ := s.NodeOf(); {
 	case key != "" && len(wanted) > 0:
 		r.rejectf("%s %s, so this broker would run as a single node with one replica despite %s: %s; for a single node, remove %[1]s",

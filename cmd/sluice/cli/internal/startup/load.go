@@ -123,6 +123,7 @@ func translate(in Input) (Result, error) {
 		r.checkReplication(result.Static)
 		r.checkImageDefaults(result.Static)
 		r.checkUnreadFiles()
+		r.checkAccess(result.Static)
 		r.suggestRemote(result.Static)
 	}
 	tolerated, rejected := in.judge(r.unlessUsed, result.Dir)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -37,6 +38,26 @@ func (r *reading) spell(key string, beside ...string) string {
 		return variable(key)
 	}
 	return key
+}
+
+// usualProvider matches a reference to one of Kafka's config providers under its usual name.
+var usualProvider = regexp.MustCompile(`\$\{(env|file|dir|directory):`)
+
+// checkAccess rejects settings that seem to keep clients out, but do not.
+func (r *reading) checkAccess(s *config.Static) {
+	const everyone = "allow.everyone.if.no.acl.found"
+	if value, _, _ := s.Lookup(everyone); value == "false" && s.LacksAuthorizerChoice() {
+		r.rejectNewf(everyone, "%s=false would allow every client everything: set %s=%s, or remove it",
+			r.asWritten(everyone), r.spell(config.AuthorizerKey, everyone), config.StandardAuthorizer)
+	}
+
+	for _, name := range s.Names() {
+		key, known := config.BrokerKey(name)
+		if value, _, _ := s.Lookup(name); known && !key.Inert && key.Sensitive() && usualProvider.MatchString(value) {
+			r.rejectNewf(name, "%s has a placeholder that would itself be the secret: write the value, or declare its provider in %s",
+				r.asWritten(name), r.spell("config.providers", name))
+		}
+	}
 }
 
 // checkMountedDir rejects Bitnami's variable for another directory of mounted files, which may demand logins.

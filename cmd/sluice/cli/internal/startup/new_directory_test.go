@@ -23,6 +23,8 @@ func TestOnlyExistingDataStartsWithoutWhatItAsksFor(t *testing.T) {
 		{container: container{env: "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3"}, remedy: "KAFKA_SLUICE_SEEDS=", inDevelopment: true},
 		{container: container{env: "KAFKA_PROCESS_ROLES=broker"}, remedy: "KAFKA_SLUICE_SEEDS=", inDevelopment: true},
 		{container: container{env: "KAFKA_ZOOKEEPER_CONNECT=z:2181 KAFKA_BROKER_ID=2"}, remedy: "KAFKA_SLUICE_SEEDS="},
+		{container: container{env: "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=false"}, remedy: "KAFKA_AUTHORIZER_CLASS_NAME="},
+		{own: map[string]string{"listener.name.a.plain.sasl.jaas.config": `a required user_a="${env:A}";`}, remedy: "KAFKA_CONFIG_PROVIDERS"},
 		{container: container{env: "KAFKA_KRAFT_CLUSTER_ID_FILE=/id"}, remedy: "CLUSTER_ID"},
 		{container: container{files: mounted + "listeners=SASL_PLAINTEXT://:9092"}, own: map[string]string{"node.id": "1"}, remedy: "listeners"},
 		{container: container{files: mounted + "authorizer.class.name=a"}, own: map[string]string{"node.id": "1"}, remedy: "authorizer.class.name"},

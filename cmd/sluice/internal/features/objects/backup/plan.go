@@ -234,6 +234,11 @@ func newPlanner(src *source, target *meta.Image, static *config.Static, settings
 }
 
 func makePlan(src *source, found contents, target *meta.Image, static *config.Static, exclude []string) (*plan, error) {
+	if src.old.ACLs().Len() > 0 && static.LacksAuthorizerChoice() {
+		return nil, kafkaproto.Faultf(kerr.SecurityDisabled, "the backup has ACLs, but %s is not set on this cluster: %s; then restart its nodes",
+			config.AuthorizerKey, config.AuthorizerRemedy(config.AuthorizerKey))
+	}
+
 	settings := make(map[string]string)
 	maps.Copy(settings, src.old.BrokerConfig(""))
 	maps.Copy(settings, target.BrokerConfig(""))
@@ -419,7 +424,7 @@ func (p *planner) noteCollisions(static *config.Static) {
 		}
 	}
 	if old.ACLs().Len() > 0 && !static.Authorization().Enabled {
-		p.notes.change("ACLs that this cluster does not enforce until authorizer.class.name is set", fmt.Sprint(old.ACLs().Len()))
+		p.notes.change("ACLs that this cluster does not enforce, because authorizer.class.name is empty", fmt.Sprint(old.ACLs().Len()))
 	}
 }
 

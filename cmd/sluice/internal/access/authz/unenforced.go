@@ -1,0 +1,43 @@
+package authz
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+// ErrUnenforced means that ACLs or blocks are stored, and nobody has chosen whether this node enforces them.
+var ErrUnenforced = errors.New("ACLs are stored, but " + config.AuthorizerKey + " is not set")
+
+// Unenforced reports whether ACLs or blocks are stored although this node has no setting for an authorizer. An empty
+// value is a choice to ignore them.
+func (n Nodes) Unenforced() bool { return n.Image.ACLs().Len() > 0 && n.Static.LacksAuthorizerChoice() }
+
+// CheckStart returns ErrUnenforced unless another node has an authorizer. A rolling restart may be turning it on then,
+// and cannot reach this node unless it runs. It replicates meanwhile, and Exclude keeps its clients out.
+func (n Nodes) CheckStart() error {
+	if n.Unenforced() && n.enforcer() == nil {
+		return fmt.Errorf("%w: %s", ErrUnenforced, config.AuthorizerRemedy(config.AuthorizerKey))
+	}
+	return nil
+}
+
+// Exclude returns an error if the ACLs are Unenforced, unless every node with an authorizer lists the principal as a super user.
+func (n Nodes) Exclude(principal acl.Principal) error {
+	if !n.Unenforced() {
+		return nil
+	}
+
+	name := principal.String()
+	lacksUser := func(other *meta.Node) bool {
+		return other.Authorizer != nil && !slices.Contains(other.Authorizer.SuperUsers, name)
+	}
+	if n.enforcer() != nil && !slices.ContainsFunc(n.Image.Nodes(), lacksUser) && n.Image.ACLs().Blocked(name) == nil {
+		return nil
+	}
+	return fmt.Errorf("%w on node %d, so it serves only the other nodes' super users: use another broker", ErrUnenforced, n.Self)
+}

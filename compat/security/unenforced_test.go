@@ -1,0 +1,104 @@
+package security
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+const (
+	withAuthorizer  = config.AuthorizerKey + "=" + config.StandardAuthorizer
+	emptyAuthorizer = config.AuthorizerKey + "="
+	protectPayroll  = "acl create --principal alice --operation read --topic payroll"
+)
+
+func TestStoredACLsNeedAChoice(t *testing.T) {
+	for name, line := range map[string]string{"ACL": protectPayroll, "block": "user block mallory --yes"} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := site.Start(t, 1, withAuthorizer, "super.users=User:ANONYMOUS")
+				s.Sluice("topic create payroll")
+				s.Produce("payroll", 0, 10)
+				s.Sluice(line)
+
+				broker := s.Brokers[0]
+				broker.OverrideIf(false, withAuthorizer)
+				if err := broker.TryRestart(); err == nil {
+					t.Fatal("the broker has started without the setting")
+				}
+				site.AwaitOutput(t, broker, withAuthorizer)
+
+				broker.Override(emptyAuthorizer)
+				s.Start()
+				s.Holds("payroll", 0, 10)
+			})
+		})
+	}
+}
+
+func TestRestoreOfACLsNeedsAChoice(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		bucket := site.NewStore(t).Settings()
+		old := site.Start(t, 1, append([]string{withAuthorizer, "super.users=User:ANONYMOUS"}, bucket...)...)
+		old.Sluice("topic create payroll")
+		old.Sluice(protectPayroll)
+		old.Await("1 ACL", "cluster restore --dry-run")
+		old.Stop()
+
+		s := site.Start(t, 1, bucket...)
+		s.Expect(5, config.StandardAuthorizer, "cluster restore --yes")
+		s.Brokers[0].Override(emptyAuthorizer)
+		s.Start()
+		s.Sluice("cluster restore --yes")
+	})
+}
+
+// TestBrokerWithoutTheSettingServesNoRecords stops a rolling restart that turns the authorizer on before its last broker.
+func TestBrokerWithoutTheSettingServesNoRecords(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 3, secretFile(t, "only"))
+		s.Sluice("topic create payroll")
+		s.Produce("payroll", 0, 10)
+
+		turnOn := func(b *cluster.Broker) {
+			b.Override(withAuthorizer)
+			b.Override("super.users=User:admin")
+			b.Override("allow.everyone.if.no.acl.found=true")
+			b.Restart()
+		}
+		turnOn(s.Brokers[0])
+		turnOn(s.Brokers[1])
+		last := s.Brokers[2]
+		responds := func() bool {
+			_, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), site.Of(t, last).Connect().SeedBrokers()[0])
+			return err == nil
+		}
+		if !responds() {
+			t.Fatal("the last broker rejects clients although there is no ACL")
+		}
+
+		s.Eventually(func() error { return site.Of(t, s.Brokers[0]).Try(protectPayroll).Err() })
+		closed := func() {
+			t.Helper()
+			s.Responds(last.HTTP(), "/api/v1/topics/payroll/partitions/0/records/0", http.StatusServiceUnavailable, config.AuthorizerKey)
+			if responds() {
+				t.Fatal("the last broker serves anonymous clients")
+			}
+			s.Responds(last.HTTP(), "/readyz", http.StatusOK, "")
+		}
+		closed()
+
+		last.Kill()
+		last.Restart()
+		closed()
+
+		turnOn(last)
+		s.Poll("the last broker to serve clients", responds)
+	})
+}
