@@ -108,7 +108,7 @@ var groupSettings = []setting{
 	{"share.session.timeout.ms", []string{"3000", "4000"}, nil},
 	{"share.assignment.interval.ms", []string{"0", "200"}, nil},
 	{"errors.deadletterqueue.topic.name", []string{letterTopic}, nil},
-	{"errors.deadletterqueue.copy.record.enable", []string{"true", "true", "true", unset}, nil},
+	{"errors.deadletterqueue.copy.record.enable", []string{"true", "true", "true", "false"}, nil},
 }
 
 // exempt gives the reason why a setting, or each setting with a prefix that ends in a dot, is not drawn.
@@ -210,7 +210,7 @@ func (g group) rules() groupRules {
 			KeyOrder: s["share.order"] == "key", Delays: s["share.delay.header"] != unset,
 		},
 		topic: g.topic, filtered: s["share.filter"] != unset, readsAborted: s["share.isolation.level"] != "read_committed",
-		copies: s["errors.deadletterqueue.copy.record.enable"] == "true", rejectMalformed: s["share.delay.malformed"] == "dead-letter",
+		copies: s["errors.deadletterqueue.copy.record.enable"] == "true", rejectMalformed: s["share.delay.malformed"] != "deliver" && s["share.delay.header"] != unset,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/internal/queuecheck"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // reader is the user of a subject in a cell.
@@ -165,11 +166,15 @@ func (c *cell) restartWorker(q *subject) {
 
 // meetBadJobs requires that a run of jobs that fail, or are rejected, delays the later ones by seconds. The round trips of
 // a delivery do not count, because a good job needs them too. A faster delivery does not make up for a pause.
+// The operator enables copies only afterwards, and the bad jobs must be kept until then.
 func (c *cell) meetBadJobs(q *subject) {
 	const limit = 10 * time.Second
+	c.Must(c.operate("config set group " + q.name + " --yes --unset " + config.DeadLetterCopyKey))
+	time.Sleep(propagation)
 	c.addJobs(q, pick(c.lossWorld, failingKey, rejectedKey), 20, time.Time{})
 	good, last := c.addJobs(q, "good", 3, time.Time{}), time.Now()
 	got := c.runWorkers(shift{"/", hasAccepted(good)}, q)
+	c.Must(c.operate("config set group " + q.name + " " + config.DeadLetterCopyKey + "=true"))
 
 	var inTime []receipt
 	var delay time.Duration

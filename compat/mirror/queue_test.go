@@ -89,7 +89,8 @@ func TestStandbyNeitherDeletesNorWritesDeadLetters(t *testing.T) {
 		primary, s := startSite(t, 1), startSite(t, 1, "log.retention.check.interval.ms=50")
 		const acked = " -p 1 -c retention.policy=acked -c retention.acked.groups="
 		primary.Sluice("topic create jobs" + acked + "workers")
-		primary.Sluice("config set group workers share.auto.offset.reset=earliest errors.deadletterqueue.topic.name=dlq.jobs")
+		primary.Sluice("config set group workers share.auto.offset.reset=earliest errors.deadletterqueue.topic.name=dlq.jobs " +
+			"errors.deadletterqueue.copy.record.enable=true")
 		primary.Produce("jobs", 0, 2)
 		s.Sluice("mirror create m --from " + primary.Bootstrap)
 		s.Await("dead-letter topic dlq.jobs does not exist here", "mirror status m")

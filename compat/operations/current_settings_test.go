@@ -113,7 +113,8 @@ func TestRejectedJobsWaitForTheConfirmation(t *testing.T) {
 	t.Parallel()
 	const letters = "config set group jobs errors.deadletterqueue.topic.name=dlq.jobs errors.deadletterqueue.copy.record.enable="
 	for name, c := range map[string]struct{ before, after string }{
-		"no letters": {"", letters + "true"}, "no copies": {letters + "false", letters + "true"}, "unchanged": {},
+		"no letters": {"", letters + "true"}, "no copies": {letters + "false", letters + "true"},
+		"unchanged": {before: "config set group jobs errors.deadletterqueue.copy.record.enable=false"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

@@ -34,6 +34,7 @@ type ShareSettings struct {
 
 	DeadLetterTopic string // "" disables dead letters
 	DeadLetterCopy  bool
+	WaivesCopies    bool // the group has itself turned copies or dead letters off, which are also the defaults
 
 	Filter      string // "" selects every record
 	KeyOrder    bool
@@ -41,7 +42,7 @@ type ShareSettings struct {
 	MaxBackoff  time.Duration // at least Backoff
 	DelayHeader string        // "" disables delayed delivery
 
-	RejectMalformed bool // a record with a malformed delay header becomes a dead letter
+	RejectMalformed bool // a record with a malformed delay header is not delivered
 	ResetIsSet      bool // Reset is the group's own choice, not the default
 
 	MaxMemberLocks int  // no limit unless positive
@@ -53,13 +54,24 @@ func (s *ShareSettings) StartsLate() bool { return s.ResetIsSet && s.Reset != Re
 
 func (s *ShareSettings) copies() bool { return s.DeadLetterTopic != "" && s.DeadLetterCopy }
 
+// KeepsFailed reports whether failed records must stay unfinished under acked retention: they get no copy, and nobody has
+// chosen to give them up.
+func (s *ShareSettings) KeepsFailed() bool { return !s.copies() && !s.WaivesCopies }
+
+// dropsMalformed reports whether a record with a malformed delay header is finished without a delivery or a copy.
+func (s *ShareSettings) dropsMalformed() bool {
+	return s.DelayHeader != "" && s.RejectMalformed && s.DeadLetterTopic != "" && s.WaivesCopies
+}
+
 // Skips reports whether these settings can finish a record that the old ones would have delivered or preserved.
+// Unsetting the copies or their topic counts too, because a leader of release 0.12 ignores KeepsFailed.
 func (s *ShareSettings) Skips(old *ShareSettings) bool {
 	return s.Filter != "" && s.Filter != old.Filter ||
 		s.StartsLate() && (!old.ResetIsSet || s.Reset != old.Reset || s.ResetDuration != old.ResetDuration) ||
 		old.DeadLetterTopic != "" && s.DeadLetterTopic == "" ||
 		old.copies() && !s.copies() ||
-		s.RejectMalformed && !s.copies() && (!old.RejectMalformed || s.DelayHeader != old.DelayHeader)
+		s.WaivesCopies && !old.WaivesCopies ||
+		s.dropsMalformed() && (!old.dropsMalformed() || s.DelayHeader != old.DelayHeader)
 }
 
 // StreamsSettings is the settings of a streams group.
@@ -124,6 +136,7 @@ func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 		}
 	}
 	reset, resetDuration, _ := parseOffsetReset(r.str("share.auto.offset.reset"))
+	letters, lettersAreSet := overrides[DeadLetterTopicKey]
 	return &GroupSettings{
 		Consumer: membership("consumer", "group.consumer.max.size"),
 		Share: ShareSettings{
@@ -137,6 +150,7 @@ func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 			ResetDuration:   resetDuration,
 			DeadLetterTopic: r.str(DeadLetterTopicKey),
 			DeadLetterCopy:  r.flag("errors.deadletterqueue.copy.record.enable"),
+			WaivesCopies:    overrides[DeadLetterCopyKey] == "false" || (lettersAreSet && letters == ""),
 			Filter:          r.str("share.filter"),
 			KeyOrder:        r.str("share.order") == "key",
 			Backoff:         r.millis("share.release.backoff.ms"),

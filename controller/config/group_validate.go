@@ -113,7 +113,8 @@ func (l *Layers) ValidateGroup(overrides map[string]string) error {
 			return invalidConfigf("%s must be greater than %s", session, heartbeat)
 		}
 	}
-	if overrides["share.delay.malformed"] == "dead-letter" && overrides[DeadLetterTopicKey] == "" {
+	// A leader of release 0.12 would drop such records. Without a header, a tool may store the default that it has read.
+	if overrides["share.delay.malformed"] == "dead-letter" && overrides["share.delay.header"] != "" && overrides[DeadLetterTopicKey] == "" {
 		return invalidConfigf("share.delay.malformed=dead-letter requires %s. Set or delete both together.", DeadLetterTopicKey)
 	}
 	if strings.HasPrefix(overrides[DeadLetterTopicKey], "__") {

@@ -24,12 +24,12 @@ var queueGroupKeys = []Key{
 	},
 	{
 		Name: "share.delay.header", Type: String, Default: "", Ours: true,
-		Doc: "The record header that holds the earliest delivery time, as epoch milliseconds or a date and time with a zone.",
+		Doc: "The record header that holds the earliest delivery time, as a Unix time or a date and time with a zone.",
 	},
 	{
-		Name: "share.delay.malformed", Type: String, Default: "deliver", Valid: oneOf("deliver", "dead-letter"), Ours: true, FeatureLevel: 6,
+		Name: "share.delay.malformed", Type: String, Default: "dead-letter", Valid: oneOf("deliver", "dead-letter"), Ours: true, FeatureLevel: 6,
 		Doc: "Whether a record with a malformed delay header is delivered immediately or becomes a dead letter. " +
-			"'dead-letter' needs a dead-letter topic.",
+			"Without a dead-letter topic, the record waits.",
 	},
 	{
 		Name: "share.filter", Type: String, Default: "", Valid: orEmpty(filters()), Ours: true,
@@ -78,7 +78,8 @@ var kafkaGroupKeys = []Key{
 	},
 	{
 		Name: "errors.deadletterqueue.copy.record.enable", Type: Bool, Default: "false",
-		Doc: "Whether a dead letter carries the key and value of its record.",
+		Doc: "Whether a dead letter carries the key and value of its record. Acked retention deletes a failed record without " +
+			"a copy only if this is set to false.",
 	},
 	{
 		Name: "errors.deadletterqueue.topic.name", Type: String, Default: "",

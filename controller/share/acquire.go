@@ -187,7 +187,12 @@ func (p *partition) looksAhead() bool {
 func (p *partition) scan(now coord.Now, limit kafkaproto.Offset, want int) {
 	err := cmp.Or(p.checkFilterFields(), p.checkFilterAuthor())
 	if err == nil {
+		malformed := p.reader.MalformedDelays
 		err = p.reader.Scan(p.window, limit, now.Wall, want)
+		if malformed == 0 && p.reader.MalformedDelays > 0 && p.rules.Malformed != source.DeliverMalformed {
+			p.warn("a record is not delivered, because its delay header is neither a Unix time nor a date and time with a zone; "+
+				"correct its producer", "header", p.rules.DelayHeader)
+		}
 	}
 	p.noteRead(now, err)
 }

@@ -37,6 +37,7 @@ var errCreatingTopic = errors.New("the dead-letter topic is being created")
 type deadLetters struct {
 	busy              bool
 	held              bool  // see partition.hold
+	kept              bool  // see keepsFailed
 	retryAt, warnAt   int64 // monotonic
 	written, uncopied int64
 	rounds            int64
@@ -79,7 +80,7 @@ func (p *partition) advanceLetters(now coord.Now) int64 {
 	}
 	w := p.window.Stats()
 	switch {
-	case p.letters.busy || w.Dead == w.Parked || p.onStandby():
+	case p.letters.busy || w.Dead == w.Parked || p.onStandby() || p.keepsAllDead():
 		return window.Never
 	case p.letters.held:
 		return now.Steady + letterRetryMs
@@ -113,7 +114,10 @@ func (p *partition) sendLetters(n int) error {
 	}
 	image := p.s.o.Image() // The settings and their author must come from the same image.
 	settings := &image.GroupSettings(p.key.Group, p.s.o.Config.Layers()).Share
-	if settings.DeadLetterTopic == "" {
+	if keepsFailed(image.TopicByID(p.key.ID.Topic), p.key.Group, settings) {
+		n = min(n, p.window.PreferDeadBelow(p.log.LogStart()))
+	}
+	if n == 0 || settings.DeadLetterTopic == "" {
 		p.endRound(source.Letters{Covered: n}, nil)
 		return nil
 	}

@@ -25,6 +25,8 @@
 //	Q5  A group that acked retention lists passes a record only as skips.go allows.
 //	Q6  A head describes the log up to the end of the head's leader epoch. A leader removes the offsets after that from
 //	    the stored state before it stores its own epoch (history.go).
+//	Q7  Unless its settings say so, a group delivers no record with a malformed delay, and acked retention deletes no failed
+//	    record that has no copy (kept.go).
 //
 // Lock order: exchange.mu, partition.mu, then sessions.mu or partitions.mu.
 //

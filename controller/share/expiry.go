@@ -84,7 +84,7 @@ func (p *partition) advanceExpiry(now coord.Now) int64 {
 		p.countExpired(p.window.Evict(e.target, now.Wall))
 		e.evicted = true
 	}
-	if p.letters.failure.err != nil || !p.window.DeadBelow(e.target) {
+	if p.letters.failure.err != nil || p.letters.kept || !p.window.DeadBelow(e.target) {
 		p.log.Log().HoldExpiry(e.holder, e.target)
 		e.target = 0
 	}

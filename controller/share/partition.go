@@ -53,7 +53,7 @@ func (s *Service) rulesOf(t *meta.Topic, group string, settings *config.ShareSet
 	return source.Rules{
 		ViewFilter: t.Config[config.ViewFilter], GroupFilter: settings.Filter,
 		DelayHeader: settings.DelayHeader, KeyOrder: settings.KeyOrder, ReadCommitted: settings.ReadCommitted,
-		RejectMalformed:   settings.RejectMalformed && settings.DelayHeader != "",
+		Malformed:         malformedRule(t, group, settings),
 		KeepFormerMatches: settings.Filter != "" && deletesFinished(t, group) && !s.o.Image().ExactFilter(group),
 	}
 }
@@ -90,6 +90,7 @@ func (p *partition) refresh() {
 		p.drop(errReopen)
 	case p.window != nil:
 		p.hold(gateClosed, topic, settings)
+		p.letters.kept = keepsFailed(topic, p.key.Group, settings)
 		p.window.Policy = p.policy(settings)
 		now, slack := p.s.now(), clock.MaxSkew.Milliseconds()
 		if lead := now.Wall - now.Steady; p.wallLead == nil || lead < *p.wallLead-slack || lead > *p.wallLead+slack {
@@ -106,7 +107,7 @@ func (p *partition) policy(settings *config.ShareSettings) window.Policy {
 		LockDuration: settings.LockDuration.Milliseconds(), MaxLocks: settings.MaxRecordLocks,
 		Backoff: settings.Backoff.Milliseconds(), MaxBackoff: settings.MaxBackoff.Milliseconds(),
 		DeliveryLimit: int16(settings.DeliveryLimit), DeadLetters: settings.DeadLetterTopic != "",
-		HoldDead: p.letters.held, HoldKeys: p.rules.KeyOrder, StoreCauses: p.s.o.Image().FeatureLevel() >= feature.Level6,
+		HoldDead: p.letters.held || p.letters.kept, HoldKeys: p.rules.KeyOrder, StoreCauses: p.s.o.Image().FeatureLevel() >= feature.Level6,
 	}
 }
 

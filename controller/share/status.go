@@ -20,6 +20,8 @@ const (
 	Unreadable      Cause = "queue_unreadable"
 	Stalled         Cause = "queue_stalled"
 	LocksExpire     Cause = "locks_expiring"
+	FailedKept      Cause = "failed_jobs_kept"
+	MalformedDelay  Cause = "delay_malformed"
 )
 
 // Stuck describes a share partition that cannot finish its records, or cannot deliver later ones.
@@ -30,6 +32,8 @@ type Stuck struct {
 	// Detail can name the dead-letter topic and its settings, but no principal.
 	Detail          string
 	DeadLetterTopic string
+	// Halted means that the partition has no other work than records that wait for the operator.
+	Halted bool
 }
 
 // letterFailure is the outcome of the latest attempts to write dead letters.
@@ -56,7 +60,9 @@ func (s *Service) Stuck() (all []Stuck) {
 			if p.window != nil {
 				all = append(all, p.stuck()...)
 			} else if s.now().Steady-p.openedAt >= loadWithinMs {
-				all = append(all, Stuck{p.key.Group, p.topic, p.key.ID.Partition, Stalled, "its state cannot be loaded", ""})
+				all = append(all, Stuck{
+					Group: p.key.Group, Topic: p.topic, Partition: p.key.ID.Partition, Cause: Stalled, Detail: "its state cannot be loaded",
+				})
 			}
 		})
 	}
@@ -64,11 +70,20 @@ func (s *Service) Stuck() (all []Stuck) {
 }
 
 func (p *partition) stuck() (all []Stuck) {
+	undated := p.undated()
 	add := func(cause Cause, detail string) {
-		all = append(all, Stuck{p.key.Group, p.topic, p.key.ID.Partition, cause, detail, p.s.settings(p.key.Group).DeadLetterTopic})
+		all = append(all, Stuck{
+			Group: p.key.Group, Topic: p.topic, Partition: p.key.ID.Partition, Cause: cause, Detail: detail,
+			DeadLetterTopic: p.s.settings(p.key.Group).DeadLetterTopic, Halted: cause != LocksExpire && p.halted(undated),
+		})
+	}
+	if undated > 0 {
+		add(MalformedDelay, "")
 	}
 	now := p.s.now().Steady
-	if f := p.letters.failure; f.err != nil && now-f.since >= stuckAfterMs && p.window.Stats().Dead > 0 {
+	if p.window.Stats().Dead > 0 && p.keepsAllDead() {
+		add(FailedKept, "")
+	} else if f := p.letters.failure; f.err != nil && now-f.since >= stuckAfterMs && p.window.Stats().Dead > 0 {
 		add(DeadLettersFail, f.err.Error())
 	} else if n := p.window.Stats().Parked; n > 0 {
 		add(DeadLettersFail, p.letters.parkedUnder.problem(n))

@@ -133,9 +133,9 @@ func TestMostOverdueRecordGoesFirst(t *testing.T) {
 func TestMostOverdueRecordIsNotCrowdedOut(t *testing.T) {
 	runQueue(t, func(q *queue) {
 		for range 200 {
-			q.produce("a@9")
+			q.produce("a@900000009")
 		}
-		q.produce("oldest@1")
+		q.produce("oldest@900000001")
 		q.request.MaxBytes = 200
 		if at := slices.Index(q.drain(), "oldest"); at < 0 || at > 20 {
 			q.Errorf("the most overdue record was delivery %d", at)

@@ -138,7 +138,7 @@ func TestRetentionLimitCountsRecordsOfAGroupThatNeverStarted(t *testing.T) {
 
 func TestMalformedDelayBecomesADeadLetter(t *testing.T) {
 	runQueue(t, func(q *queue) {
-		q.produce("a1@2099-01-01T09:00:00 a2 b@5")
+		q.produce("a1@2099-01-01T09:00:00 a2 b@0")
 		q.ackAll(q.expect("a2 b"), ackAccept)
 		q.restart()
 		q.createLetterTopic()

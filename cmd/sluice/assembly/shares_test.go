@@ -208,7 +208,7 @@ func TestShareUndecodableBatchStopsAFilter(t *testing.T) {
 func TestShareDelayAndBackoffUnderKeyOrder(t *testing.T) {
 	runQueue(t, func(q *queue) {
 		soon, later := time.Now().Add(3*time.Second+time.Microsecond), time.Now().Add(8*time.Second)
-		q.produce(fmt.Sprintf("a1@%d a2 b1@%s c1@tomorrow c2@5", later.UnixMilli(), soon.Format(time.RFC3339Nano)))
+		q.produce(fmt.Sprintf("a1@%d a2 b1@%s c1@tomorrow c2@0", later.UnixMilli(), soon.Format(time.RFC3339Nano)))
 		q.ackAll(q.expect("c1"), ackAccept)
 		q.ackAll(q.expect("c2"), ackAccept)
 		if n := q.API.Shares.Stats()[0].MalformedDelays; n != 1 {
@@ -225,7 +225,7 @@ func TestShareDelayAndBackoffUnderKeyOrder(t *testing.T) {
 		}
 		q.ack(0, ackReject)
 		q.expect("a2")
-	}, "share.order=key", "share.delay.header=at", "share.release.backoff.ms=2000", "share.release.backoff.max.ms=5000")
+	}, "share.order=key", "share.delay.header=at", "share.delay.malformed=deliver", "share.release.backoff.ms=2000", "share.release.backoff.max.ms=5000")
 }
 
 // drain accepts records until a fetch is empty.
@@ -295,6 +295,9 @@ func (q *queue) letters(topic string) (all []string) {
 	read, err := q.Engine.Get(topic, 0).Read(0, 1<<30, engine.ReadUncommitted, true)
 	q.must(err)
 	defer read.Range.Release()
+	if read.Range.Len == 0 {
+		return nil
+	}
 	data := make([]byte, read.Range.Len)
 	_, err = read.Range.File.ReadAt(data, read.Range.Pos)
 	q.must(err)

@@ -9,6 +9,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share"
 )
 
@@ -55,7 +57,33 @@ var Unconfirmed = host.Problem{
 }
 
 // StuckOf converts the report of a share partition.
-func StuckOf(s share.Stuck) Stuck { return Stuck{s.Group, s.Topic, s.Partition, s.Cause, s.Detail} }
+func StuckOf(s share.Stuck) Stuck {
+	return Stuck{
+		Group: s.Group, Topic: s.Topic, Partition: s.Partition, Cause: s.Cause, Detail: s.Detail,
+		HasLetters: s.DeadLetterTopic != "", Halted: s.Halted,
+	}
+}
+
+// setting returns the command that changes the group's settings. It omits a name that a shell could misread.
+func (s Stuck) setting(pairs ...string) string {
+	group := s.Group
+	if meta.CheckTopicName(group) != nil || strings.HasPrefix(group, "-") {
+		group = "GROUP"
+	}
+	return "sluice config set group " + group + " " + strings.Join(pairs, " ")
+}
+
+// copying returns the commands that give the group dead letters with copies.
+func (s Stuck) copying() string {
+	const copies = config.DeadLetterCopyKey + "=true"
+	if s.HasLetters {
+		return s.setting(copies)
+	}
+
+	letters := "dlq." + s.Topic
+	return "sluice topic create " + letters + " -c errors.deadletterqueue.group.enable=true -c retention.ms=-1 && " +
+		s.setting(config.DeadLetterTopicKey+"="+letters, copies)
+}
 
 // Problem describes a stuck share partition.
 func (s Stuck) Problem() host.Problem {
@@ -72,6 +100,14 @@ func (s Stuck) Problem() host.Problem {
 			p.Remedy = fmt.Sprintf("grant the author of group %q the permission that sluice acl authors names, or run sluice acl take-over; "+
 				"the broker retries", s.Group)
 		}
+	case share.FailedKept:
+		p.Text = fmt.Sprintf("the failed jobs of group %q hold back acked retention, because no dead letter has a copy of them", s.Group)
+		p.Remedy = fmt.Sprintf("to copy them into dead letters, run \"%s\"; to delete them and all later failed jobs, run \"%s\"",
+			s.copying(), s.setting(config.DeadLetterCopyKey+"=false"))
+	case share.MalformedDelay:
+		p.Text = fmt.Sprintf("jobs of group %q wait, because their delay header is neither a Unix time nor a date and time with a zone", s.Group)
+		p.Remedy = fmt.Sprintf("correct their producer; to make such jobs dead letters, run \"%s\"; to deliver them at once, run \"%s\"",
+			s.copying(), s.setting("share.delay.malformed=deliver"))
 	case share.Saturated:
 		p.Text = fmt.Sprintf("group %q is saturated, because too many records wait, and receives no later records", s.Group)
 		p.Remedy = fmt.Sprintf("finish the waiting records of group %q, or raise the memory limit of the brokers", s.Group)

@@ -124,4 +124,8 @@ type Stuck struct {
 	Cause     share.Cause `json:"cause"`
 	// Detail is empty if the client may not see it.
 	Detail string `json:"detail,omitempty"`
+	// HasLetters means that the group has a dead-letter topic.
+	HasLetters bool `json:"has_letters,omitempty"`
+	// Halted means that the partition has no other work than records that wait for the operator.
+	Halted bool `json:"halted,omitempty"`
 }

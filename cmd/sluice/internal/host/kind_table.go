@@ -141,6 +141,12 @@ var sections = []struct {
 			Cause: "Dead letters have failed for 3 s, or their copies are too large. The reason needs DescribeConfigs on the group and its dead-letter" +
 				" topic.",
 			Remedy: "Correct the topic or the group's settings. The broker retries."},
+		{Name: "failed_jobs_kept", Severity: Error, Readers: Public, Page: "reference/queues",
+			Cause:  "[Failed jobs](queues.md#failed-records) hold back acked retention, because their group writes no dead letters with copies.",
+			Remedy: "Enable copies, or set `errors.deadletterqueue.copy.record.enable=false` to delete the jobs."},
+		{Name: "delay_malformed", Severity: Error, Readers: Public, Page: "reference/queues",
+			Cause:  "Jobs with a [malformed time](queues.md#backoff-and-delays) wait, because they cannot become dead letters.",
+			Remedy: "Correct the producer. Enable dead letters with copies, or set `share.delay.malformed=deliver`."},
 		{Name: "queue_saturated", Severity: Error, Readers: Public, Page: "develop/queues",
 			Cause:  "A [limit](queues.md#limits) on waiting records keeps a queue from reading later ones.",
 			Remedy: "Finish the waiting records, or raise the memory limit."},

@@ -24,11 +24,21 @@ const (
 	maxPooled    = 2 << 20
 )
 
+// MalformedRule is what happens to a record whose delay header is not a time.
+type MalformedRule int8
+
+// The rules for malformed delay headers.
+const (
+	DeliverMalformed MalformedRule = iota
+	RejectMalformed                // it becomes a dead letter
+	KeepMalformed                  // it waits until the rule changes
+)
+
 // Rules are the settings that decide which records are delivered, and when.
 type Rules struct {
 	ViewFilter, GroupFilter string
 	DelayHeader             string
-	RejectMalformed         bool // only with DelayHeader
+	Malformed               MalformedRule // only with DelayHeader
 	KeyOrder                bool
 	ReadCommitted           bool
 	KeepFormerMatches       bool // of GroupFilter; see selector.Matcher

@@ -155,9 +155,14 @@ func (s *scan) records(one store.Range, from kafkaproto.Offset) error {
 	blocked := s.w.Stats().Blocked
 	for _, a := range s.found {
 		if a.malformed {
-			if s.MalformedDelays++; s.rules.RejectMalformed {
+			s.MalformedDelays++
+			if s.rules.Malformed == RejectMalformed {
 				s.w.AdmitMalformed(a.Offset)
 				continue
+			}
+			// The wait of a delivered record would be stored, and outlast the rule.
+			if s.rules.Malformed == KeepMalformed && !s.w.WasDelivered(window.Range{First: a.Offset, Last: a.Offset}) {
+				a.due = window.Never
 			}
 		}
 		if a.due <= s.wall {

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"errors"
 	"math"
 	"regexp"
 	"strconv"
@@ -41,22 +40,21 @@ var (
 	})
 )
 
-// parseTime parses epoch milliseconds, or a date and time with a zone. It rounds up to a whole millisecond.
+// parseTime parses a Unix time, or a date and time with a zone. It rounds up to a whole millisecond.
 func parseTime(value []byte) (millis int64, ok bool) {
 	if len(value) > maxTimeLength {
 		return 0, false
 	}
 	text := strings.ToUpper(strings.TrimSpace(string(value)))
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return n, true
+		return unixMillis(float64(n))
 	}
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return roundUp(t), true
 	}
 	if decimalTime.MatchString(text) {
-		n, err := strconv.ParseFloat(text, 64)
-		const bound = 1 << 62
-		return int64(min(max(math.Ceil(n), -bound), bound)), err == nil || errors.Is(err, strconv.ErrRange)
+		n, _ := strconv.ParseFloat(text, 64) // The syntax is valid, and a number out of range becomes infinite.
+		return unixMillis(n)
 	}
 	for _, format := range timeFormats() {
 		if match := format.FindStringSubmatch(text); match != nil {
@@ -64,6 +62,27 @@ func parseTime(value []byte) (millis int64, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// unixMillis converts a Unix time, whose size gives its unit: the dates from 1989 to 5138 have different numbers in seconds,
+// milliseconds, microseconds and nanoseconds. A smaller positive number is ambiguous, because it can be a duration such as
+// 3600, or a date such as 20300101 or 203001010900. Zero and below are due in any unit.
+func unixMillis(n float64) (millis int64, ok bool) {
+	const firstSecond, lastSecond, bound = 6e8, 1e11, 1 << 62
+	switch {
+	case n <= 0:
+	case n < firstSecond:
+		return 0, false
+	case n < lastSecond:
+		n *= 1e3
+	case n < firstSecond*1e3:
+		return 0, false
+	case n >= firstSecond*1e9:
+		n /= 1e6
+	case n >= firstSecond*1e6:
+		n /= 1e3
+	}
+	return int64(min(max(math.Ceil(n), -bound), bound)), true
 }
 
 func roundUp(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }

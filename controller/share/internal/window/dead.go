@@ -99,6 +99,26 @@ func (w *Window) DeadBelow(off kafkaproto.Offset) bool {
 	return slices.ContainsFunc(w.dead.queue, func(d Dead) bool { return d.First < off })
 }
 
+// PreferDeadBelow makes Dead return the records below an offset first, and returns their number.
+func (w *Window) PreferDeadBelow(off kafkaproto.Offset) (n int) {
+	var below, rest []Dead
+	for _, d := range w.dead.queue {
+		if d.First < off {
+			first := d
+			first.Last = min(d.Last, off-1)
+			below = append(below, first)
+			n += first.Len()
+			d.First = first.Last + 1
+		}
+		if d.Len() > 0 {
+			rest = append(rest, d)
+		}
+	}
+
+	w.dead.queue = append(below, rest...)
+	return n
+}
+
 // AdmitMalformed is like Admit for a record that gets a dead letter instead of a delivery.
 func (w *Window) AdmitMalformed(off kafkaproto.Offset) {
 	if off < w.scanned {

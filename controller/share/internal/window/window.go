@@ -57,7 +57,7 @@ func (w *Window) unfinishedFrom(off kafkaproto.Offset) kafkaproto.Offset {
 }
 
 // Admit makes records deliverable from the wall time due on, unless they are finished. Calls must ascend; offsets
-// that they leave out are finished, as by SkipTo.
+// that they leave out are finished, as by SkipTo. Records that are due Never count in Undated.
 func (w *Window) Admit(records Range, due int64) { w.admit(records, due, NoKey) }
 
 // AdmitKeyed is like Admit for one record that must wait for earlier records with the same key.
@@ -70,12 +70,15 @@ func (w *Window) admit(records Range, due int64, key Key) {
 		return
 	}
 	w.SkipTo(records.First)
+	if due != Never {
+		due = min(due, undated-1)
+	}
 	prepare := func(r run) run {
 		if r.status == available {
 			if key == NoKey && w.holds.covers(r) {
 				r.value = 0
 			}
-			r.value = max(r.value, min(due, maxValue))
+			r.value = max(r.value, min(due, undated))
 			if key != NoKey && w.keys.push(key, r.First) {
 				r.status = blocked
 			}
@@ -90,6 +93,19 @@ func (w *Window) admit(records Range, due int64, key Key) {
 		w.end = records.Last + 1
 	}
 	w.scanned = records.Last + 1
+}
+
+// undated is the due time of the records that were admitted with Never.
+const undated = maxValue
+
+// Undated counts the records that are never due, other than those that wait for their key. It takes linear time.
+func (w *Window) Undated() (n int) {
+	for r := range w.runs.all(Range{0, w.scanned - 1}) {
+		if r.status == available && r.value == undated {
+			n += r.Len()
+		}
+	}
+	return n
 }
 
 // SkipTo finishes the offsets from NextScan up to off, exclusive: they hold nothing to deliver.
