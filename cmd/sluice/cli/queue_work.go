@@ -19,15 +19,23 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
-const maxConcurrency = 2000
+const (
+	maxConcurrency = 2000
+	// haltedInterval separates two requests for the stuck partitions, which go to every broker.
+	haltedInterval = 2 * time.Second
+)
 
 type workFlags struct {
 	worker.Options
 	post       string
 	untilEmpty bool
 	decode     decodeFlags
+
+	halted        bool // the remaining jobs need the operator
+	haltedChecked time.Time
 }
 
 func (e *env) queueWorkCommand() *cobra.Command {
@@ -44,7 +52,8 @@ the job, 422 rejects it, and any other releases it.
 
 The lock of a job is renewed while it runs. At SIGTERM or Ctrl-C the running jobs finish first. While every job fails,
 the worker gives up one after each pause of up to 20 s, and releases the others.
-With --until-empty, it exits with 1 if a job was rejected or failed its last delivery.`,
+With --until-empty, it exits with 1 if a job was rejected or failed its last delivery, or if the remaining jobs
+need a change of the settings.`,
 		Example: `  sluice queue work jobs -- ./resize --small
   sluice queue work jobs --concurrency 8 --timeout 5m -- python3 job.py
   sluice queue work jobs --until-empty --post http://localhost:8000/jobs`,
@@ -145,7 +154,7 @@ func (e *env) queueWork(o *workFlags) error {
 		return failf(exitInterrupted, "%w", errors.Join(errors.New("the worker was stopped before the queue was empty"), failed))
 	case err == nil && o.untilEmpty:
 		return failed
-	case failed != nil:
+	case failed != nil && !o.halted: // Those jobs may not be dead letters yet.
 		e.warn("%v", failed)
 	}
 	return c.explain(err)
@@ -220,10 +229,29 @@ func (o *workFlags) empty(ctx context.Context, c *client, timeout time.Duration)
 		return false, err
 	}
 	logs, err := offsets.Resolve(ctx, c.service(), offsets.Query{Topics: []string{o.Topic}})
+	var unfinished []int32
 	for k, log := range logs {
 		if max(positions[k].Offset, log.Start) < log.End {
-			return false, err
+			unfinished = append(unfinished, k.Number)
 		}
 	}
-	return true, err
+	if err != nil || len(unfinished) == 0 {
+		return len(unfinished) == 0, err
+	}
+	return false, o.checkHalted(ctx, c, unfinished)
+}
+
+// checkHalted stops a worker that would wait for the partitions forever.
+func (o *workFlags) checkHalted(ctx context.Context, c *client, partitions []int32) error {
+	now := clock.System.Now()
+	if now.Sub(o.haltedChecked) < haltedInterval {
+		return nil
+	}
+	o.haltedChecked = now
+
+	if problems := groups.Halted(ctx, c.service(), o.Group, o.Topic, partitions); len(problems) > 0 {
+		o.halted = true
+		return worker.FatalError{Err: fmt.Errorf("%s; %s", problems[0].Text, problems[0].Remedy)}
+	}
+	return nil
 }

@@ -77,7 +77,7 @@ type Options struct {
 	Handle  Handler
 	// Excerpts adds a part of a failed job's error output to its dead letter.
 	Excerpts bool
-	// Empty, if set, is called while no job runs. The worker stops when it returns true.
+	// Empty, if set, is called while no job runs. The worker stops when it returns true or a FatalError.
 	Empty func(context.Context) (bool, error)
 	// Unfit, if set, returns an error once no job can succeed any more. The worker then stops.
 	Unfit func() error
@@ -218,7 +218,7 @@ func (w *worker) report(err error) {
 		ErrDeleted, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.SaslAuthenticationFailed,
 		kerr.GroupIDNotFound, kerr.GroupMaxSizeReached, kerr.UnsupportedVersion,
 	} {
-		if errors.Is(err, fatal) {
+		if errors.Is(err, fatal) || errors.As(err, new(FatalError)) {
 			w.stopping, w.fatal = true, cmp.Or(w.fatal, err)
 			return
 		}
