@@ -54,6 +54,8 @@ type FoundOptions struct {
 	CanServe func() error
 	// Remedy, if set, is a known reason why other brokers cannot reach this one. It replaces the general advice of a warning.
 	Remedy string
+	// JoinOnly, if set, is the reason why an empty broker must not bootstrap a cluster. The broker logs it while it waits.
+	JoinOnly string
 }
 
 // Founding finds out which cluster a broker belongs to, and makes it when it is new.
@@ -142,7 +144,7 @@ func NewFounding(o FoundOptions) (*Founding, error) {
 	if w.nodeID != nil {
 		own.Node = *w.nodeID
 	}
-	f.mu.machine = founding{own: own}
+	f.mu.machine = founding{own: own, joinOnly: o.JoinOnly}
 	return f, nil
 }
 

@@ -103,6 +103,8 @@ type founding struct {
 	contacts []string
 	// early means that an invitation may still arrive.
 	early bool
+	// joinOnly is FoundOptions.JoinOnly.
+	joinOnly string
 	// former is the membership of a broker that rejoins.
 	former *Membership
 }
@@ -127,6 +129,9 @@ func (f *founding) judge() verdict {
 	}
 	if f.clusterExists() {
 		return verdict{wait: waitForQuorum}
+	}
+	if f.joinOnly != "" {
+		return verdict{wait: f.joinOnly}
 	}
 	if reason := f.names.doubt(f.own.Seeds); reason != "" {
 		return verdict{wait: reason}

@@ -80,6 +80,20 @@ func TestFoundingVerdicts(t *testing.T) {
 	}
 }
 
+func TestJoinOnlyBootstrapsNoCluster(t *testing.T) {
+	own := card{Directory: uuid(1), Seeds: []string{"a:1"}, Node: -1}
+	f := founding{own: own, heard: map[string]card{"a:1": own}, joinOnly: "formed"}
+	if v := f.judge(); v.form != nil || v.wait != f.joinOnly || f.own.Promise != "" {
+		t.Errorf("alone, the verdict is %+v, and the promise %q", v, f.own.Promise)
+	}
+
+	f.contacts = []string{"d:1"}
+	f.heard["d:1"] = card{Directory: uuid(4), Node: 4, ClusterID: uuid(5), Founders: []Founder{{Directory: uuid(4), Node: 4}}}
+	if v := f.judge(); !slices.Equal(v.join, f.contacts) {
+		t.Errorf("beside a member, the verdict is %+v", v)
+	}
+}
+
 // TestFoundingAgrees: whatever order brokers hear each other in, and whoever is wiped or starts anew
 // before it has decided, no two that keep their disks decide differently.
 func TestFoundingAgrees(t *testing.T) {

@@ -82,7 +82,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	c.founding, err = quorum.NewFounding(quorum.FoundOptions{
 		FS: fsys, Dir: n.o.Dir, Static: n.o.Static, Seeds: c.seeds, Transport: c.tcp, Clock: n.o.Machine.clock(),
 		Logger: n.o.Logger, Peer: c.peer, Rack: cfg.Rack, Endpoints: n.endpoints(), Incarnation: c.incarnation,
-		IsLocal: isLocalAddress, CanServe: n.checkClientPorts, Remedy: n.warnOfLoopbackNames(ctx),
+		IsLocal: isLocalAddress, CanServe: n.checkClientPorts, Remedy: n.warnOfLoopbackNames(ctx), JoinOnly: n.o.JoinOnly,
 	})
 	if err != nil {
 		return fmt.Errorf("find the cluster: %w", err)

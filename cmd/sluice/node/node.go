@@ -49,6 +49,8 @@ type Options struct {
 	Reread func() (static *config.Static, dir string, err error)
 	// WrapFS, if set, wraps the file system of the data directory, for example to inject faults.
 	WrapFS func(vfs.FS) vfs.FS
+	// JoinOnly, if set, is the reason why a broker with seeds and an empty Dir must wait for its cluster, and bootstrap none.
+	JoinOnly string
 	// Machine lets a test replace the broker's other surroundings.
 	Machine Machine
 
