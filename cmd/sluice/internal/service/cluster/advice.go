@@ -68,6 +68,9 @@ func (v *View) brokerAdvice() []string {
 			out = append(out, fmt.Sprintf("start broker %d with a listener of the name that this client uses on the other brokers", b.ID))
 		case b.State == Unreachable:
 			out = append(out, fmt.Sprintf("check that broker %d is running and that %s is reachable from this host", b.ID, b.Address))
+		case len(v.Partitions) > 0 && v.Assigned != nil && v.Assigned[b.ID].Replicas == 0 && v.ReplicaCount(b.ID) == 0:
+			out = append(out, fmt.Sprintf(`restart broker %d with its data directory, or if you have drained it for removal, `+
+				`run "sluice cluster remove %[1]d"; it has no replicas`, b.ID))
 		default:
 			down = append(down, b.ID)
 		}
