@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kube"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/timerslack"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
@@ -123,7 +124,7 @@ func (e *env) serve(b broker) error {
 	log, endStatus := e.startStatus(b)
 	n, err := node.Start(e.ctx, node.Options{
 		Static: static, Warnings: b.warnings, Dir: b.dir, Logger: log, Version: version(), Machine: e.surroundings.Machine,
-		WrapFS: b.wrapFS(wrapFS), Reread: b.reread,
+		WrapFS: b.wrapFS(wrapFS), Reread: b.reread, JoinOnly: kube.JoinOnly(e.getenv),
 		OnFailed: func(err error) {
 			select {
 			case failed <- err:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kube"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 	"github.com/sluicelog/sluice/controller/meta"
 )
@@ -56,11 +58,11 @@ func (e *env) rollCommand() *cobra.Command {
 		Example: "  sluice kubernetes roll sluice sluice",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			api, err := kube.InCluster(e.getenv)
+			release, err := kube.OfHook(args[0], e.getenv)
 			if err != nil {
 				return err
 			}
-			return e.roll(&kube.Roll{Release: kube.Release{Client: api, Name: args[0]}, Sets: args[1:], Stopped: stopped})
+			return e.roll(&kube.Roll{Release: release, Sets: args[1:], Stopped: stopped})
 		},
 	}
 	cmd.Flags().StringSliceVar(&stopped, "stopped", nil, "pods that must run without their brokers; no others are restarted then")
@@ -77,13 +79,13 @@ func (e *env) roll(r *kube.Roll) error {
 		case kube.IsDenied(err):
 			return failf(exitDenied, "%w", err)
 		case err != nil:
-			return err
+			return refusalAsConflict(err)
 		case step == "" && len(r.Stopped) > 0:
 			e.say("the pods of stoppedNodes run without their brokers; no other pod is updated until that value is empty")
 			return nil
 		case step == "":
 			e.say("all pods are current and ready")
-			return nil
+			return e.checkNoBrokerIsLeftOut(r)
 		case step != last:
 			last = step
 			e.say("%s", step)
@@ -95,31 +97,77 @@ func (e *env) roll(r *kube.Roll) error {
 	}
 }
 
+// refusalAsConflict gives a refusal the status after which the chart's Job does not retry.
+func refusalAsConflict(err error) error {
+	if errors.Is(err, kube.ErrRefused) {
+		return failf(exitConflict, "%w", err)
+	}
+	return err
+}
+
+// checkNoBrokerIsLeftOut fails if the cluster has replicas on a broker that has no pod, as after kubectl scale.
+// The pods are current by now, so a failure to ask them, as with an outdated password, does not fail the upgrade.
+func (e *env) checkNoBrokerIsLeftOut(r *kube.Roll) error {
+	if r.Revision == nil { // An earlier chart gives this Job no address and no login.
+		return nil
+	}
+
+	var v *clusterView
+	err := e.adminRetrying(func(ctx context.Context, c *client) (err error) {
+		v, err = viewCluster(ctx, c)
+		return err
+	})
+	if err != nil {
+		e.warn("failed to check that every broker has a pod: %v", err)
+		return nil
+	}
+
+	for _, b := range slices.Backward(v.Brokers) {
+		replicas := max(v.ReplicaCount(b.ID), v.Assigned[b.ID].Replicas)
+		if int(b.ID) >= r.Brokers() && b.State != cluster.Up && replicas > 0 {
+			return failf(exitConflict, `broker %d has replicas of %s, but no pod; upgrade with --set replicas=%d `+
+				`(in Helm 4 also --force-conflicts), and run "sluice cluster drain %[1]d --wait" before you lower it`, b.ID, count(int64(replicas), "partition"), b.ID+1)
+		}
+	}
+	return nil
+}
+
 func (e *env) checkScaleCommand() *cobra.Command {
 	var brokers, controllers int
 	cmd := &cobra.Command{
 		Use:     "check-scale RELEASE BROKER_STATEFULSET CONTROLLER_STATEFULSET",
-		Short:   "Fail if a new size would remove a broker that is not drained, or change the controllers",
+		Short:   "Fail if a revision would remove a broker that is not drained, change the controllers or cut off peers or clients",
 		Example: "  sluice kubernetes check-scale sluice sluice sluice-controller --to 3",
 		Args:    cobra.ExactArgs(3),
 		RunE: func(_ *cobra.Command, args []string) error {
-			api, err := kube.InCluster(e.getenv)
+			release, err := kube.OfHook(args[0], e.getenv)
 			if err != nil {
 				return err
 			}
-			release := kube.Release{Client: api, Name: args[0]}
+			if err := release.CheckRevision(e.ctx, args[1:]); err != nil {
+				return refusalAsConflict(err)
+			}
+
 			hasBrokers, brokersErr := release.Size(e.ctx, args[1])
 			hasControllers, err := release.Size(e.ctx, args[2])
-			switch err = errors.Join(brokersErr, err); {
-			case err != nil:
+			if err := errors.Join(brokersErr, err); err != nil {
 				return err
-			case hasBrokers+hasControllers > 0 && hasControllers != controllers:
-				return failf(exitConflict, "controllers.replicas cannot change from %d to %d", hasControllers, controllers)
-			case brokers >= hasBrokers:
+			}
+
+			stopped := hasBrokers.Stopped && hasControllers.Stopped // Then a controller may have lost its claim.
+			switch {
+			case hasControllers.Nodes > controllers, hasControllers.Nodes < controllers && !stopped:
+				return failf(exitConflict, "controllers.replicas cannot change from %d to %d; upgrade with --set controllers.replicas=%[1]d",
+					hasControllers.Nodes, controllers)
+			case brokers >= hasBrokers.Nodes:
 				return nil
+			case hasBrokers.Stopped:
+				return failf(exitConflict, `broker %[1]d has the volume claim data-%[2]s-%[1]d, and no broker runs to confirm that it is drained; `+
+					`upgrade with --set replicas=%[3]d. Only if you have run "sluice cluster remove %[1]d", delete that claim instead`,
+					hasBrokers.Nodes-1, args[1], hasBrokers.Nodes)
 			}
 			return e.adminRetrying(func(ctx context.Context, c *client) error {
-				return checkDrained(ctx, c, int32(brokers), int32(hasBrokers))
+				return checkDrained(ctx, c, int32(brokers), int32(hasBrokers.Nodes))
 			})
 		},
 	}

@@ -75,7 +75,7 @@ peer:
   allowPlaintext: false
 
 tls:
-  # Encrypts connections from clients and between brokers. To turn it on later, see peer.allowPlaintext. It cannot be turned off.
+  # Encrypts connections from clients and between brokers. To turn it on later, see peer.allowPlaintext. No upgrade turns it off.
   enabled: false
   # A Secret with tls.crt, tls.key and ca.crt. Brokers reload it when it is renewed.
   existingSecret: ""
@@ -143,23 +143,28 @@ registry:
   allowAnonymous: false
   service: {type: ClusterIP, annotations: {}}
 
+# It takes effect only if the cluster's network plugin enforces policies. The external port stays open, and the peer port is closed.
+# An upgrade that would begin to close a port to other namespaces fails until enabled=false, clients or monitoring makes that choice.
 networkPolicy:
-  # Closes the peer port to other pods. The external port stays open.
-  enabled: false
-  # NetworkPolicy peers that may use Kafka, the console and the registry. The default is all pods of the namespace.
-  clients: [{podSelector: {}}]
-  # Those that may read metrics. The default is all pods.
-  monitoring: [{namespaceSelector: {}}]
+  # true, false or auto. auto is true, but opens the console or registry that has an Ingress, a NodePort or a LoadBalancer to all.
+  enabled: auto
+  # The NetworkPolicy peers that may use Kafka, the console and the registry, such as
+  #   [{podSelector: {}}, {namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}}]
+  # auto is the release's namespace. If clients must log in and enabled is auto, it is everyone.
+  clients: auto
+  # Those that may read metrics, which name topics and groups and need no login. auto is the release's namespace.
+  monitoring: auto
 
 monitoring:
-  # These two need the Prometheus Operator. The alerts cover all clusters, so enable them in one release.
+  # These two need the Prometheus Operator, and podMonitor needs networkPolicy.monitoring. The alerts
+  # cover all clusters, so enable them in one release.
   podMonitor: false
   alerts: false
   # A ConfigMap for Grafana's dashboard sidecar.
   dashboard: false
   labels: {}
 
-# The broker sizes its buffers from the memory limit.
+# The broker sizes its buffers from the memory limit, which must be at least 64Mi.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}
@@ -186,6 +191,7 @@ serviceAccount:
   name: ""
   annotations: {}
 podLabels: {}
+# On Kubernetes 1.29 and later, these and hooks.podAnnotations are merged with annotations that ask Istio and Linkerd for native sidecars.
 podAnnotations: {}
 podSecurityContext:
   runAsNonRoot: true
@@ -212,3 +218,6 @@ extraInitContainers: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+
+# Do not set this. It is missing if --reuse-values has replaced these defaults with those of an earlier chart.
+defaultsVersion: 1

@@ -78,8 +78,17 @@ var releasedDist = sync.OnceValues(func() (string, error) {
 	if latest == nil {
 		return "", errors.New("the Makefile has no list RELEASED")
 	}
+	return distOf(string(latest[1]))
+})
 
-	commit := string(latest[1])
+// building lets one test at a time build a commit, because they would use the same directories.
+var building sync.Mutex
+
+// distOf returns the directory with the artifacts of a commit.
+func distOf(commit string) (string, error) {
+	building.Lock()
+	defer building.Unlock()
+
 	return cached("releases/dist-"+hostPlatform.arch+"-"+commit, func(dir string) error {
 		const script = `mkdir "$1"; git -C "$0" archive "$2" | tar -x -C "$1"
 			go -C "$1/cmd/sluice/packaging/release" run . -platforms "$3" -out "$4"`
@@ -87,4 +96,4 @@ var releasedDist = sync.OnceValues(func() (string, error) {
 		_, err := output(exec.Command("bash", "-o", "pipefail", "-ec", script, checkout.root, tree, commit, hostPlatform.String(), dir))
 		return err
 	})
-})
+}

@@ -19,7 +19,10 @@ const (
 	withPodValues = "--set=podLabels.team=a,serviceAccount.annotations.role=a,service.annotations.a=b,image.digest=" +
 		"sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef," +
 		"affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=region"
-	withMonitoring = "--set=monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true"
+	withMonitoring = "--set=monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true," +
+		"networkPolicy.monitoring[0].namespaceSelector.matchLabels.team=monitoring"
+	// withoutPolicy is a choice that an upgrade from a chart before 0.13 needs.
+	withoutPolicy = "--set=networkPolicy.enabled=false"
 )
 
 func TestChartValues(t *testing.T) {
@@ -43,20 +46,22 @@ func TestChartValues(t *testing.T) {
 	for arg, message := range map[string]string{
 		"--set=image.repository=": "set image.repository",
 		`--set-json=config={"log.flush.interval.ms":9223372036854775807}`: "in quotes",
-		"--set=stoppedNodes={3}":         "the id of no broker",
-		"--set=replicas=2":               "1 or at least 3",
-		"--set=tls.enable=true":          "not allowed",
-		"--set=tls.enabled=true":         "needs tls.existingSecret",
-		"--set=tls.clientAuth=required":  "needs tls.enabled",
-		"--set=sasl.enabled=true":        "needs sasl.existingSecret",
-		"--set=external.enabled=true":    "must contain {id}",
-		`--set=config.log\.dirs=/data`:   "remove log.dirs from config",
-		withExternal:                     "full access",
-		"--set=console.enabled=true":     "needs sasl.enabled",
-		"--set=controllers.replicas=2":   "controllers/replicas",
-		"--set=objectStorage.url=s3://b": "needs objectStorage.existingSecret",
-		"--set=objectStorage.url=gs://b": "needs objectStorage.existingSecret",
-		"--set=objectStorage.url=azblob://c,objectStorage.existingSecret=s":                                      "needs objectStorage.account",
+		"--set=stoppedNodes={3}":                                            "the id of no broker",
+		"--set=monitoring.podMonitor=true":                                  "networkPolicy.monitoring=",
+		"--set=defaultsVersion=null,networkPolicy.enabled=false":            "--reset-then-reuse-values",
+		"--set=replicas=2":                                                  "1 or at least 3",
+		"--set=tls.enable=true":                                             "not allowed",
+		"--set=tls.enabled=true":                                            "needs tls.existingSecret",
+		"--set=tls.clientAuth=required":                                     "needs tls.enabled",
+		"--set=sasl.enabled=true":                                           "needs sasl.existingSecret",
+		"--set=external.enabled=true":                                       "must contain {id}",
+		`--set=config.log\.dirs=/data`:                                      "remove log.dirs from config",
+		withExternal:                                                        "full access",
+		"--set=console.enabled=true":                                        "needs sasl.enabled",
+		"--set=controllers.replicas=2":                                      "controllers/replicas",
+		"--set=objectStorage.url=s3://b":                                    "needs objectStorage.existingSecret",
+		"--set=objectStorage.url=gs://b":                                    "needs objectStorage.existingSecret",
+		"--set=objectStorage.url=azblob://c,objectStorage.existingSecret=s": "needs objectStorage.account",
 		"--set=objectStorage.url=azblob://c,objectStorage.account=a,objectStorage.credentials=workload-identity": "in podLabels",
 		`--set=config.sluice\.remote\.secret\.access\.key=k`:                                                     "stored in a ConfigMap",
 	} {

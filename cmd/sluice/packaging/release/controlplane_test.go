@@ -57,7 +57,7 @@ func newControlPlane(t *testing.T) *controlPlane {
 		"--service-account-issuer=https://127.0.0.1:6443", "--service-account-key-file="+certificate, "--service-account-signing-key-file="+key)
 	c.awaitOK("https://127.0.0.1:6443/readyz")
 	c.daemon("kube-controller-manager", "--kubeconfig="+kubeconfig, "--leader-elect=false", "--secure-port=0", "--root-ca-file="+certificate,
-		"--controllers=statefulset,job,disruption,serviceaccount,garbagecollector,root-ca-cert-publisher")
+		"--controllers=statefulset,job,disruption,serviceaccount,garbagecollector,pvc-protection,root-ca-cert-publisher")
 	c.must("POST", "/api/v1/namespaces", `{"metadata": {"name": "test", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`, nil)
 	eventually(t, func() error { return c.call("GET", namespaced+"/configmaps/kube-root-ca.crt", "", nil) })
 	return c

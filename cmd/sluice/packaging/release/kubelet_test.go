@@ -27,6 +27,8 @@ type kubelet struct {
 	pods       map[string]*podRun  // by UID
 	latest     map[string]*podRun  // by pod name, or by job name
 	held       map[string]struct{} // names of pods whose containers must not start
+	// binaries replaces the image's binary, by the repository that a container names.
+	binaries map[string]string
 	// mayStopSeveral is true while the test asks for an outage.
 	mayStopSeveral bool
 	// clientEnv has the variables of the applications.
@@ -65,7 +67,7 @@ func newKubelet(t *testing.T, cacheNamesFor time.Duration) *kubelet {
 	check(t, os.Mkdir(image+"/proc", 0o755))
 	k := &kubelet{
 		podNetwork: newPodNetwork(newControlPlane(t), cacheNamesFor), image: image, imageEnv: config.Env, entrypoint: config.Entrypoint,
-		pods: map[string]*podRun{}, latest: map[string]*podRun{}, held: map[string]struct{}{},
+		pods: map[string]*podRun{}, latest: map[string]*podRun{}, held: map[string]struct{}{}, binaries: map[string]string{},
 	}
 	write(t, image+"/etc/hosts", "127.0.0.1 localhost\n")
 	write(t, image+"/etc/resolv.conf", "nameserver "+podNameServer+"\n")
@@ -205,8 +207,8 @@ func (k *kubelet) advance(p *podRun) {
 	}
 }
 
-// wildcard matches a listener on all addresses.
-var wildcard = regexp.MustCompile(`(://|=):(\d+)`)
+// wildcard matches a listener on all addresses or on loopback, which the pods share here.
+var wildcard = regexp.MustCompile(`(://|=)(?:127\.0\.0\.1)?:(\d+)`)
 
 // mountable returns the ConfigMaps and Secrets as a host would mount them.
 func (k *kubelet) mountable(h *host) manifests {
@@ -237,6 +239,15 @@ func (k *kubelet) startContainer(p *podRun, c containerSpec) {
 		k.t.Errorf("after a reboot, %s could not mount %s", p.Metadata.Name, source)
 	}
 	p.mounted = m
+
+	repository, _, _ := strings.Cut(c.Image, ":")
+	check(k.t, os.Remove(h.root+"/usr/bin/sluice"))
+	check(k.t, os.Link(cmp.Or(k.binaries[repository], k.image+"/usr/bin/sluice"), h.root+"/usr/bin/sluice"))
+
+	const defaults = "/usr/share/sluice/image.properties" // Earlier charts leave its listener as it is.
+	check(k.t, os.Remove(h.root+defaults))
+	write(k.t, h.root+defaults, wildcard.ReplaceAllString(read(k.t, k.image+defaults), "${1}"+h.address+":$2"))
+
 	check(k.t, os.RemoveAll(h.root+accountDir))
 	for _, mount := range c.VolumeMounts {
 		switch dir := h.root + mount.MountPath; {

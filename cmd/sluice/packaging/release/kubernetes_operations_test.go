@@ -62,12 +62,15 @@ func TestKubernetesAddressChange(t *testing.T) {
 	advertises := func(host string) {
 		contains(k.t, k.latest["sluice-0"].host.run("sluice", "cluster", "status", "--timeout=1m"), host+".test.svc.cluster.local:9092")
 	}
+	upgrade := func() {
+		k.finish(k.helm("upgrade", "sluice", artifact(k.t, ".tgz"), "--reset-then-reuse-values", withoutPolicy), true)
+	}
 
-	k.underLoad("change", func() { k.finish(k.upgrade("sluice"), true) })
+	k.underLoad("change", upgrade)
 	advertises("sluice-broker-3")
 	k.underLoad("rollback", func() { k.finish(k.helm("rollback", "sluice"), true) })
 	advertises("sluice-3.sluice-brokers")
-	k.finish(k.upgrade("sluice"), true)
+	upgrade()
 	advertises("sluice-broker-3")
 }
 

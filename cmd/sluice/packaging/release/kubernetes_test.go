@@ -172,11 +172,10 @@ func scaleDown(k *kubelet) {
 }
 
 func growVolumes(k *kubelet) {
-	const set = "/apis/apps/v1/namespaces/test/statefulsets/sluice"
 	before := k.uids("sluice-0", "sluice-1", "sluice-2")
 	contains(k.t, k.finish(k.upgrade("sluice", "--set=storage.size=50Gi"), false), "kubectl delete statefulset sluice --cascade=orphan")
-	k.must("DELETE", set, `{"propagationPolicy": "Orphan"}`, nil)
-	k.until("the StatefulSet is deleted", func() bool { return strings.Contains(fmt.Sprint(k.call("GET", set, "", nil)), "404 Not Found") })
+	k.must("DELETE", brokerSet, `{"propagationPolicy": "Orphan"}`, nil)
+	k.awaitDeletion(brokerSet)
 	if k.finish(k.upgrade("sluice", "--set=storage.size=50Gi"), true); !slices.Equal(k.uids("sluice-0", "sluice-1", "sluice-2"), before) {
 		k.t.Error("growing the volumes has restarted a broker")
 	}
@@ -219,7 +218,8 @@ func changeSecurity(k *kubelet) {
 	}
 
 	// An outdated pod starts again with its own configuration.
-	k.finish(k.helm("upgrade", name, artifact(k.t, ".tgz"), values, "--set=peer.existingSecret=second,peer.previousSecret=first", "--no-hooks"), true)
+	k.finish(k.helm("upgrade", name, artifact(k.t, ".tgz"), values, "--set=peer.existingSecret=second,peer.previousSecret=first",
+		withoutPolicy, "--no-hooks"), true)
 	k.crash(pods[0])
 	delete(k.held, pods[0])
 	k.until("the outdated pod is ready", func() bool { return k.latest[pods[0]].ready })
@@ -249,7 +249,7 @@ func upgradeReleasedChart(k *kubelet) {
 	k.held["old-sluice-0"] = struct{}{}
 	const values = "--set=image.repository=sluice,replicas=1"
 	k.finish(k.helm("install", "old", dir, values), true)
-	k.finish(k.helm("upgrade", "old", artifact(k.t, ".tgz"), values, "--no-hooks", "--server-side=false"), true)
+	k.finish(k.helm("upgrade", "old", artifact(k.t, ".tgz"), values, withoutPolicy, "--no-hooks", "--server-side=false"), true)
 	k.finish(k.helm("rollback", "old", "--server-side=false"), true)
 	var set struct {
 		Spec struct{ UpdateStrategy struct{ Type string } }

@@ -24,7 +24,8 @@ type object struct {
 		ServiceName              string
 		PublishNotReadyAddresses bool
 		MaxUnavailable           int
-		Template                 json.RawMessage
+		Template, PodSelector    json.RawMessage
+		Ingress                  []ingressRule
 		Groups                   []struct{ Rules []struct{ Expr string } }
 	}
 }
@@ -45,9 +46,9 @@ type podSpec struct {
 type probe struct{ HTTPGet struct{ Path, Port string } }
 
 type containerSpec struct {
-	Name string
-	Args []string
-	Env  []struct {
+	Name, Image string
+	Args        []string
+	Env         []struct {
 		Name, Value string
 		ValueFrom   struct {
 			FieldRef                      struct{ FieldPath string }

@@ -83,6 +83,9 @@ func (c *Client) call(ctx context.Context, method, path string, body []byte, res
 	}
 	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	req.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch { // Server-side apply also creates an object, and a Role can limit it to one name.
+		req.Header.Set("Content-Type", "application/apply-patch+yaml")
+	}
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return err
@@ -103,7 +106,7 @@ func (c *Client) call(ctx context.Context, method, path string, body []byte, res
 type metadata struct {
 	Name, UID, DeletionTimestamp string
 	Generation                   int64
-	Labels                       map[string]string
+	Labels, Annotations          map[string]string
 }
 
 // NodeLabel returns a label of a node. A missing or empty label is an error.

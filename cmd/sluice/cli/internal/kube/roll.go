@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -27,6 +28,10 @@ type verdict struct {
 type decision struct {
 	replace *pod
 	waitFor string
+	// unready is the pod of waitFor if only its broker knows the cause.
+	unready *pod
+	// refusal ends the restart.
+	refusal error
 }
 
 // decide chooses the pod to replace. An outdated pod that serves nothing is replaced at once, so that an upgrade can
@@ -81,7 +86,12 @@ func decide(sets []statefulSet, askBroker func(pod) verdict) decision {
 	if len(unready) > 0 {
 		// A pod that fails is the likely reason why the others are not ready.
 		failing := slices.IndexFunc(unready, func(p pod) bool { return p.trouble() != "" })
-		missing = unready[max(failing, 0)].explain("is not ready")
+		p := unready[max(failing, 0)]
+		d := decision{waitFor: p.explain("is not ready")}
+		if failing < 0 && p.running() {
+			d.unready = &p
+		}
+		return d
 	}
 	if reason := cmp.Or(missing, unsettled); reason != "" || len(outdated) == 0 {
 		return decision{waitFor: reason}
@@ -96,12 +106,18 @@ func decide(sets []statefulSet, askBroker func(pod) verdict) decision {
 // Roll replaces the outdated pods of some StatefulSets.
 type Roll struct {
 	Release
+	// Sets ends with the StatefulSet of the brokers.
 	Sets []string
 	// Stopped names the pods that must run without their brokers.
 	Stopped []string
 
-	deleted []string // the pods that it has replaced
+	deleted  []string // the pods that it has replaced
+	recorded bool     // that the cluster has formed
+	brokers  int
 }
+
+// Brokers returns the number of brokers that the release had in the last step.
+func (r *Roll) Brokers() int { return r.brokers }
 
 // Step does one step, and describes it. The caller repeats it until it returns "", which means that all pods are current
 // and ready, or that those of Stopped are stopped.
@@ -113,6 +129,7 @@ func (r *Roll) Step(ctx context.Context) (string, error) {
 			return retryUnlessPermanent(err)
 		}
 		sets = append(sets, s)
+		r.brokers = s.Spec.Replicas
 	}
 
 	ask := func(p pod) verdict { return askBroker(ctx, p) }
@@ -121,7 +138,19 @@ func (r *Roll) Step(ctx context.Context) (string, error) {
 		d = decide(sets, ask)
 	}
 
+	// The first record precedes every restart. The last one has the claims of added brokers too.
+	if r.Revision != nil && hasFormed(sets) && (!r.recorded || d == decision{}) {
+		if err := r.recordFormed(ctx, sets); err != nil {
+			return retryUnlessPermanent(err)
+		}
+		r.recorded = true
+	}
+
 	switch {
+	case d.refusal != nil:
+		return "", d.refusal
+	case d.unready != nil:
+		return strings.TrimSuffix("waiting: "+d.waitFor+": "+failedChecks(ctx, *d.unready), ": "), nil
 	case d.waitFor != "":
 		return "waiting: " + d.waitFor, nil
 	case d.replace == nil:
@@ -144,7 +173,7 @@ func retryUnlessPermanent(err error) (string, error) {
 // replace evicts a ready pod, so that the disruption budget orders it with node drains. The budget could block any other pod,
 // and one that the operator wants stopped.
 func (r *Roll) replace(ctx context.Context, p pod) error {
-	path, options := r.podsPath()+"/"+p.Metadata.Name, fmt.Sprintf(`{"preconditions":{"uid":%q}}`, p.Metadata.UID)
+	path, options := r.corePath("pods")+"/"+p.Metadata.Name, fmt.Sprintf(`{"preconditions":{"uid":%q}}`, p.Metadata.UID)
 	if !p.ready() || slices.Contains(r.Stopped, p.Metadata.Name) {
 		return r.call(ctx, http.MethodDelete, path, []byte(options), nil)
 	}
@@ -155,35 +184,58 @@ func (r *Roll) replace(ctx context.Context, p pod) error {
 // brokerClient uses no proxy.
 var brokerClient = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// askBroker treats a broker that does not respond as one that may be serving.
-func askBroker(ctx context.Context, p pod) verdict {
+// probe requests a path from a pod's monitoring port.
+func probe(ctx context.Context, p pod, path string) (status int, body []byte, err error) {
 	address := p.monitoringAddress()
 	if address == "" {
-		return verdict{obstacle: "the pod has no monitoring address"}
+		return 0, nil, errors.New("the pod has no monitoring address")
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/api/v1/safe-to-restart", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
-		return verdict{obstacle: err.Error()}
+		return 0, nil, err
 	}
 	resp, err := brokerClient.Do(req)
 	if err != nil {
-		return verdict{obstacle: err.Error()}
+		return 0, nil, err
 	}
 	defer resp.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20)) // The status decides.
+
+	body, _ = io.ReadAll(io.LimitReader(resp.Body, 1<<20)) // The status decides.
+	return resp.StatusCode, body, nil
+}
+
+// failedChecks returns the checks of a broker's /readyz that fail, in one line. It is empty if the broker does not respond.
+func failedChecks(ctx context.Context, p pod) string {
+	_, body, _ := probe(ctx, p, "/readyz")
+
+	var failed []string
+	for line := range strings.Lines(string(body)) {
+		if check, ok := strings.CutPrefix(line, "[-] "); ok {
+			failed = append(failed, strings.TrimSpace(check))
+		}
+	}
+	return strings.Join(failed, "; ")
+}
+
+// askBroker treats a broker that does not respond as one that may be serving.
+func askBroker(ctx context.Context, p pod) verdict {
+	status, body, err := probe(ctx, p, "/api/v1/safe-to-restart")
+	if err != nil {
+		return verdict{obstacle: err.Error()}
+	}
 	var answer struct {
 		Reasons     []string
 		Replaceable bool
 	}
 	switch {
-	case resp.StatusCode == http.StatusOK:
+	case status == http.StatusOK:
 		return verdict{}
-	case resp.StatusCode == http.StatusServiceUnavailable && strings.HasPrefix(string(body), stoppedText):
+	case status == http.StatusServiceUnavailable && strings.HasPrefix(string(body), stoppedText):
 		return verdict{idle: true, stopped: true, obstacle: "it is stopped"}
-	case resp.StatusCode == http.StatusServiceUnavailable && strings.HasPrefix(string(body), "this broker is not serving"):
+	case status == http.StatusServiceUnavailable && strings.HasPrefix(string(body), "this broker is not serving"):
 		return verdict{idle: true, obstacle: "it is starting or stopping"}
 	case json.Unmarshal(body, &answer) == nil && len(answer.Reasons) > 0:
 		return verdict{obstacle: strings.Join(answer.Reasons, "; "), replaceable: answer.Replaceable}
 	}
-	return verdict{obstacle: "safe-to-restart responded with " + resp.Status}
+	return verdict{obstacle: fmt.Sprint("safe-to-restart responded with status ", status)}
 }

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -99,6 +100,7 @@ func TestDecideStops(t *testing.T) {
 		"down":                    "",
 		"terminating":             "",
 		"stopped":                 "replace",
+		"stopped replaced":        "refuse",
 		"listed stopped":          "",
 		"listed serving":          "replace",
 		"listed down":             "replace",
@@ -130,6 +132,9 @@ func TestDecideStops(t *testing.T) {
 		got := d.waitFor
 		if d.replace != nil {
 			got = "replace"
+		}
+		if errors.Is(d.refusal, ErrRefused) {
+			got = "refuse"
 		}
 		if got != want {
 			t.Errorf("%s: got %q, want %q", words, got, want)

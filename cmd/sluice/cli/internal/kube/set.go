@@ -18,7 +18,10 @@ type statefulSet struct {
 	Metadata metadata
 	Spec     struct {
 		Replicas int
-		Template struct{ Spec podSpec }
+		Template struct {
+			Metadata metadata
+			Spec     podSpec
+		}
 	}
 	Status struct {
 		ObservedGeneration int64
@@ -113,6 +116,8 @@ type Release struct {
 	*Client
 	// Name is the value of the label app.kubernetes.io/instance.
 	Name string
+	// Revision is nil under a chart before 0.13, whose hooks may access only StatefulSets and pods.
+	Revision *Revision
 }
 
 // load also returns the pods of a StatefulSet that does not exist, together with the error.
@@ -120,7 +125,7 @@ func (r Release) load(ctx context.Context, name string) (s statefulSet, err erro
 	setErr := r.call(ctx, http.MethodGet, "/apis/apps/v1/namespaces/"+r.namespace+"/statefulsets/"+url.PathEscape(name), nil, &s)
 	var list struct{ Items []pod }
 	query := url.Values{"labelSelector": {"app.kubernetes.io/instance=" + r.Name}}
-	if err := r.call(ctx, http.MethodGet, r.podsPath()+"?"+query.Encode(), nil, &list); err != nil {
+	if err := r.call(ctx, http.MethodGet, r.corePath("pods")+"?"+query.Encode(), nil, &list); err != nil {
 		return s, fmt.Errorf("list the pods: %w", err)
 	}
 	for _, p := range list.Items {
@@ -136,16 +141,6 @@ func (r Release) load(ctx context.Context, name string) (s statefulSet, err erro
 	return s, nil
 }
 
-func (r Release) podsPath() string { return "/api/v1/namespaces/" + r.namespace + "/pods" }
-
-// Size returns the number of pods of a StatefulSet. If it was deleted without its pods, they still count.
-func (r Release) Size(ctx context.Context, name string) (int, error) {
-	s, err := r.load(ctx, name)
-	switch {
-	case !hasStatus(err, http.StatusNotFound):
-		return s.Spec.Replicas, err
-	case len(s.pods) > 0:
-		return s.pods[0].ordinal + 1, nil
-	}
-	return 0, nil
+func (r Release) corePath(resource string) string {
+	return "/api/v1/namespaces/" + r.namespace + "/" + resource
 }

@@ -44,7 +44,7 @@ func Idle(ctx context.Context, addr string) error {
 
 // decideStops replaces the pods whose brokers must stop or start again. The zero value means that none is left.
 //
-// A pod of Stopped is replaced only once: its successor has the current list, even before it responds.
+// A pod is replaced only once: its successor has the current list, even before it responds.
 func (r *Roll) decideStops(sets []statefulSet, ask func(pod) verdict) (d decision) {
 	var found []string
 	for _, s := range sets {
@@ -59,8 +59,11 @@ func (r *Roll) decideStops(sets []statefulSet, ask func(pod) verdict) (d decisio
 			case stopped == wanted:
 			case terminating:
 				d.waitFor = name + " is terminating"
-			case stopped || !slices.Contains(r.deleted, name):
+			case !slices.Contains(r.deleted, name):
 				return decision{replace: &p}
+			case stopped:
+				return decision{refusal: fmt.Errorf("%w: the new pod %s runs without its broker, although stoppedNodes does not list it; "+
+					`run "kubectl delete configmap %s-stopped", and upgrade again`, ErrRefused, name, sets[len(sets)-1].Metadata.Name)}
 			default:
 				d.waitFor = p.explain("is not running without its broker yet")
 			}

@@ -77,6 +77,15 @@ tolerations: {{ toJson .Values.tolerations }}
 priorityClassName: {{ quote .Values.priorityClassName }}
 {{- end }}
 
+{{/* Beside a proxy that is an ordinary container, a Job never ends, and a stopping broker loses its peers. */}}
+{{- define "sluice.meshAnnotations" -}}
+{{- if semverCompare ">=1.29.0-0" .Capabilities.KubeVersion.Version -}}
+sidecar.istio.io/nativeSidecar: "true"
+config.alpha.linkerd.io/proxy-enable-native-sidecar: "true"
+config.beta.linkerd.io/proxy-enable-native-sidecar: "true"
+{{- end }}
+{{- end }}
+
 {{/* The variables with which the command line logs in. */}}
 {{- define "sluice.clientEnv" -}}
 {{- if .Values.sasl.enabled -}}
@@ -161,14 +170,15 @@ spec:
   ttlSecondsAfterFinished: 3600
   {{- if eq $job "roll" }}
   # At its timeout, Helm deletes the Job's account. No further pod could be created, so the Job would stay active.
+  # Nor does a retry change a refusal.
   podFailurePolicy:
     rules:
-      - {action: FailJob, onExitCodes: {operator: In, values: [5]}}
+      - {action: FailJob, onExitCodes: {operator: In, values: [4, 5]}}
   {{- end }}
   template:
     metadata:
       labels: {{ merge (dict "app.kubernetes.io/name" "sluice-hook" "app.kubernetes.io/instance" .Release.Name) .Values.podLabels | toJson }}
-      annotations: {{ toJson .Values.hooks.podAnnotations }}
+      annotations: {{ merge (dict) (.Values.hooks.podAnnotations | default dict) (include "sluice.meshAnnotations" . | fromYaml) | toJson }}
     spec:
       {{- include "sluice.pod" . | nindent 6 }}
       restartPolicy: Never

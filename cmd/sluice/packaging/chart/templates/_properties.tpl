@@ -106,6 +106,8 @@ sluice.schema.registry.listeners: "{{ $scheme }}:8081"
 {{/* The settings that .Values.config may override. */}}
 {{- define "sluice.defaults" -}}
 default.replication.factor: {{ min 3 .Values.replicas }}
+{{- /* The image opens this port on all interfaces. kubectl port-forward reaches loopback. */}}
+sluice.http.listeners: 127.0.0.1:8080
 {{- if .Values.sasl.enabled }}
 sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
@@ -131,7 +133,7 @@ sluice.http.metrics: authorized
 {{- $role := last . }}
 {{- with first . }}
 {{- $managed := include (print "sluice." $role) . | fromYaml }}
-{{- $settings := merge (include "sluice.defaults" . | fromYaml) $managed }}
+{{- $settings := mergeOverwrite (include "sluice.defaults" . | fromYaml) $managed }}
 {{- $reserved := list "node.id" "broker.id" "advertised.listeners" "sluice.peer.listener" "sluice.peer.advertised" "ssl.client.auth" "sluice.seeds" }}
 {{- range $key, $value := .Values.config }}
 {{- if or (hasKey $managed $key) (has $key $reserved) }}

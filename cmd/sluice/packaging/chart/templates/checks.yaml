@@ -50,8 +50,50 @@
 {{- fail "rackLabel needs a service account other than default, which gets the permission to read nodes" }}
 {{- end }}
 
-{{- /* lookup finds nothing under helm template. */}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "Ki" 1024 "Mi" 1048576 "G" 1e9 "Gi" 1073741824 }}
+{{- range $key, $resources := dict "resources" .Values.resources "controllers.resources" (and .Values.controllers.replicas .Values.controllers.resources) }}
+{{- $limit := get (get ($resources | default dict) "limits" | default dict) "memory" | toString }}
+{{- $unit := regexFind "[A-Za-z]*$" $limit }}
+{{- $bytes := mulf (trimSuffix $unit $limit | float64) (get $units $unit | default 0) }}
+{{- if and (gt $bytes 0.0) (lt $bytes 67108864.0) }}
+{{- fail (printf "%s.limits.memory is %s, but a node needs at least 64Mi: set %[1]s.limits.memory=1Gi" $key $limit) }}
+{{- end }}
+{{- end }}
+{{- $access := include "sluice.access" . | fromJson }}
+{{- if and .Values.monitoring.podMonitor (has "9404" $access.closes) }}
+{{- fail `monitoring.podMonitor needs the namespace of Prometheus: --set-json 'networkPolicy.monitoring=[{"namespaceSelector":{"matchLabels":{"kubernetes.io/metadata.name":"NAMESPACE"}}}]'` }}
+{{- end }}
+{{- /* The defaults of earlier charts left the ports open, and look like a choice here. */}}
+{{- with .Values.networkPolicy }}
+{{- if and (not $.Values.defaultsVersion) (or (not .enabled) (eq (toJson .monitoring) `[{"namespaceSelector":{}}]`)) }}
+{{- fail "--reuse-values would keep the defaults of an earlier chart, which open ports to all namespaces: use --reset-then-reuse-values for this upgrade. To keep the ports open, add --set networkPolicy.enabled=false" }}
+{{- end }}
+{{- end }}
+
+{{- /* lookup finds nothing under helm template, so the hook in hooks.yaml repeats the checks of the ports and of TLS. */}}
 {{- $name := include "sluice.name" . }}
+{{- if and $access.closes (lookup "v1" "Service" .Release.Namespace $name) }}
+{{- $closed := lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace $name | dig "metadata" "annotations" "sluice/closed-ports" "" }}
+{{- range $access.closes }}
+{{- if not (has . (splitList "," $closed)) }}{{ fail $access.choice }}{{ end }}
+{{- end }}
+{{- end }}
+{{- /* The hook checks an upgrade. It does not run before an installation, which may still have to create a pull secret. */}}
+{{- if .Release.IsInstall }}
+{{- $claims := (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+{{- range $key, $set := dict "replicas" (list $name .Values.replicas) "controllers.replicas" (list (include "sluice.controllerName" .) .Values.controllers.replicas) }}
+{{- $prefix := print "data-" (first $set) "-" }}
+{{- $nodes := 0 }}
+{{- range $claims }}
+{{- if and (regexMatch (print "^" (regexQuoteMeta $prefix) "[0-9]+$") .metadata.name) (not .metadata.deletionTimestamp) }}
+{{- $nodes = max $nodes (trimPrefix $prefix .metadata.name | atoi | add1) }}
+{{- end }}
+{{- end }}
+{{- if gt $nodes (int (last $set)) }}
+{{- fail (printf "the volume claim %s%d of an earlier installation would get no pod: add --set %s=%d. Delete the claim instead only if its node was removed from the cluster, or you need none of the old data" $prefix (sub $nodes 1) $key $nodes) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- $controllers := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sluice.controllerName" .) }}
 {{- $brokers := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- range $brokers | dig "spec" "template" "spec" "volumes" (lookup "v1" "Pod" .Release.Namespace (print $name "-0") | dig "spec" "volumes" list) }}

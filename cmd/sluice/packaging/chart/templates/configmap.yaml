@@ -36,7 +36,7 @@ data:
 {{- end }}
 {{- end }}
 
-{{- with include "sluice.stoppedPods" . | fromJson }}
+{{- /* It is never left out, because Helm does not delete what only a failed upgrade has created. */}}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -44,5 +44,4 @@ metadata:
   name: {{ include "sluice.name" $ }}-stopped
   {{- include "sluice.metadata" $ | nindent 2 }}
 data:
-  ids: {{ keys . | sortAlpha | join "," | quote }}
-{{- end }}
+  ids: {{ include "sluice.stoppedPods" . | fromJson | keys | sortAlpha | join "," | quote }}

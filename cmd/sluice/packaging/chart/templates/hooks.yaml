@@ -1,9 +1,9 @@
 {{- $name := include "sluice.name" . }}
 {{- $controllers := include "sluice.controllerName" . }}
-{{- $before := "pre-upgrade,pre-rollback" }}
+{{- $before := "pre-upgrade" }}
 {{- $after := "post-install,post-upgrade,post-rollback" }}
 {{- /* The permissions are hooks too, so that they exist before an upgrade applies anything, and only while a hook runs. */}}
-{{- $annotations := dict "helm.sh/hook" (print $before "," $after) "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $annotations := dict "helm.sh/hook" (print $before ",pre-rollback," $after) "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $metadata := merge (dict "name" (print $name "-hooks") "annotations" $annotations) (include "sluice.metadata" . | fromYaml) | toJson -}}
 apiVersion: v1
 kind: ServiceAccount
@@ -14,7 +14,11 @@ kind: Role
 metadata: {{ $metadata }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}, {{ $controllers }}], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list]}
+  - {apiGroups: [""], resources: [services], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], resourceNames: [{{ $name }}], verbs: [get]}
+  # Some clusters require the permission to delete an object for a change of its owners.
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-formed], verbs: [create, patch, delete]}
   {{- $pods := list }}
   {{- range until (int .Values.replicas) }}{{ $pods = append $pods (print $name "-" .) }}{{ end }}
   {{- range until (int .Values.controllers.replicas) }}{{ $pods = append $pods (print $controllers "-" .) }}{{ end }}
@@ -27,7 +31,7 @@ metadata: {{ $metadata }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-hooks}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}-hooks, namespace: {{ quote .Release.Namespace }}}
-{{- range $job, $events := dict "check-scale" $before "roll" $after }}
+{{- range $job, $events := dict "check-scale" $before "check-rollback" "pre-rollback" "roll" $after }}
 {{- with $ }}
 ---
 {{ include "sluice.job" (list . $job $events) }}
@@ -38,12 +42,15 @@ subjects:
           resources: {{ toJson .Values.hooks.resources }}
           {{- if eq $job "roll" }}
           args: [kubernetes, roll, {{ quote .Release.Name }}, {{ if .Values.controllers.replicas }}{{ $controllers }}, {{ end }}{{ $name }}
-            {{- range include "sluice.stoppedPods" . | fromJson }}, --stopped={{ . }}{{ end }}]
+            {{- range include "sluice.stoppedPods" . | fromJson }}, --stopped={{ . }}{{ end }}
           {{- else }}
           args: [kubernetes, check-scale, {{ quote .Release.Name }}, {{ $name }}, {{ $controllers }},
             --to={{ .Values.replicas }}, --controllers={{ .Values.controllers.replicas }}, --timeout=1m
+          {{- end }}
             {{- range include "sluice.client" . | splitList "\n" }}, -X{{ . }}{{ end }}]
           env:
+            - name: SLUICE_REVISION
+              value: {{ include "sluice.revision" (list . (eq $job "check-rollback")) | quote }}
             {{- $seeds := list }}
             {{- range until (min 3 .Values.replicas | int) }}
             {{- /* A pod's own name exists before any upgrade, but a certificate may lack it. */}}
@@ -58,6 +65,17 @@ subjects:
       # Argo CD also runs this hook before the first installation.
       volumes: [{name: tls, secret: {secretName: {{ quote .Values.tls.existingSecret }}, defaultMode: 0440, optional: true}}]
           {{- end }}
-          {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* What the hook compares with the running release. It takes the root context, and whether this is a rollback. */}}
+{{- define "sluice.revision" -}}
+{{- $rollback := last . }}
+{{- with first . }}
+{{- $secret := get (include "sluice.secrets" (list . "controller") | fromJson) "peer" }}
+{{- $current := dict "tls" .Values.tls.enabled "secret" $secret }}
+{{- $previous := dict "tls" (and .Values.tls.enabled (not .Values.peer.allowPlaintext)) "secret" (.Values.peer.previousSecret | default $secret) }}
+{{- $access := include "sluice.access" . | fromJson }}
+{{- dict "rollback" $rollback "peers" (list $current $previous) "closes" $access.closes "choice" $access.choice | toJson }}
 {{- end }}
 {{- end }}

@@ -41,8 +41,10 @@ spec:
   selector: {{ toJson $pods }}
   template:
     metadata:
-      labels: {{ merge (dict) $selector .Values.podLabels | toJson }}
-      annotations: {{ toJson .Values.podAnnotations }}
+      {{- $anonymous := ternary (dict "sluice/anonymous" "true") (dict) (empty (include "sluice.login" .)) }}
+      labels: {{ merge $anonymous $selector .Values.podLabels | toJson }}
+      {{- $peer := ternary (dict "sluice/peer-plaintext" "true") (dict) (not (empty .Values.peer.allowPlaintext)) }}
+      annotations: {{ merge $peer (.Values.podAnnotations | default dict) (include "sluice.meshAnnotations" . | fromYaml) | toJson }}
     spec:
       {{- include "sluice.pod" . | nindent 6 }}
       serviceAccountName: {{ include "sluice.serviceAccount" . | quote }}
@@ -86,6 +88,9 @@ spec:
             # This is not part of the template's revision, so that stopping one broker restarts no other.
             - name: SLUICE_STOPPED_NODES
               valueFrom: {configMapKeyRef: {name: {{ include "sluice.name" . }}-stopped, key: ids, optional: true}}
+            # The hook in hooks.yaml creates this ConfigMap once a pod is ready. From then on, an empty broker bootstraps no cluster.
+            - name: SLUICE_FORMED
+              valueFrom: {configMapKeyRef: {name: {{ include "sluice.name" . }}-formed, key: name, optional: true}}
             {{- if $broker }}
             # These configure the command line for kubectl exec.
             - name: SLUICE_BOOTSTRAP_SERVER

@@ -1,0 +1,123 @@
+package kube
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// podWith describes a pod by words: the name of its peer Secret, and then tls, plaintext, previous=NAME or down.
+func podWith(words string) pod {
+	var p pod
+	mount := func(name, secret string) {
+		p.Spec.Volumes = append(p.Spec.Volumes, fmt.Appendf(nil, `{"name":%q,"secret":{"secretName":%q}}`, name, secret))
+	}
+	p.Status.ContainerStatuses = []containerStatus{{Name: "sluice", State: containerState{Running: &struct{}{}}}}
+
+	for i, word := range strings.Fields(words) {
+		switch previous, isPrevious := strings.CutPrefix(word, "previous="); {
+		case i == 0:
+			mount("peer", word)
+		case isPrevious:
+			mount("previous-peer", previous)
+		case word == "tls":
+			mount("tls", "certificate")
+		case word == "plaintext":
+			p.Metadata.Annotations = map[string]string{plaintextAnnotation: "true"}
+		case word == "down":
+			p.Status.ContainerStatuses = nil
+		}
+	}
+	return p
+}
+
+func TestRevisionMustConnectToRunningPods(t *testing.T) {
+	for _, c := range []struct {
+		pods, next        string // The first pod is also the template.
+		upgrade, rollback bool
+	}{
+		{pods: "a", next: "a", upgrade: true, rollback: true},
+		{pods: "a", next: "a tls"},
+		{pods: "a", next: "a tls plaintext", upgrade: true, rollback: true},
+		{pods: "a tls plaintext", next: "a tls", upgrade: true, rollback: true},
+		{pods: "a tls plaintext", next: "a", upgrade: true, rollback: true},
+		{pods: "a tls", next: "a"},
+		{pods: "a tls down", next: "a"},
+		{pods: "a tls down, a", next: "a", upgrade: true, rollback: true},
+		{pods: "a tls plaintext, a", next: "a tls"},
+		{pods: "a tls, a", next: "a tls plaintext", upgrade: true, rollback: true},
+		{pods: "b", next: "a", upgrade: true},
+		{pods: "b", next: "b previous=a", upgrade: true, rollback: true},
+		{pods: "b previous=a", next: "a", upgrade: true, rollback: true},
+	} {
+		s := statefulSet{Metadata: metadata{Name: "s"}}
+		for words := range strings.SplitSeq(c.pods, ", ") {
+			s.pods = append(s.pods, podWith(words))
+		}
+		s.Spec.Template.Metadata = s.pods[0].Metadata
+		s.Spec.Template.Spec = s.pods[0].Spec
+
+		for rollback, allowed := range map[bool]bool{false: c.upgrade, true: c.rollback} {
+			next := Revision{Rollback: rollback, Peers: podWith(c.next).peerSecurity()}
+			if err := next.checkPeers(s); errors.Is(err, ErrRefused) == allowed {
+				t.Errorf("from %q to %q, rollback %t: %v", c.pods, c.next, rollback, err)
+			}
+		}
+	}
+
+	if err := (Revision{Peers: podWith("a tls").peerSecurity()}).checkPeers(statefulSet{}); err != nil {
+		t.Errorf("before an installation: %v", err)
+	}
+}
+
+func TestSizeCountsClaimsWithoutAStatefulSet(t *testing.T) {
+	four := []claim{{ordinal: 3}, {ordinal: 0}}
+	for name, c := range map[string]struct {
+		replicas int
+		pods     []pod
+		claims   []claim
+		want     Size
+	}{
+		"new":                   {want: Size{Stopped: true}},
+		"claim of a former pod": {replicas: 3, claims: four, want: Size{Nodes: 3}},
+		"only claims":           {claims: four, want: Size{Nodes: 4, Stopped: true}},
+		"orphans":               {pods: []pod{{ordinal: 2}}, claims: four, want: Size{Nodes: 4}},
+		"being uninstalled":     {pods: []pod{{Metadata: metadata{DeletionTimestamp: "now"}}}, claims: four, want: Size{Nodes: 4, Stopped: true}},
+	} {
+		s := statefulSet{pods: c.pods}
+		s.Spec.Replicas = c.replicas
+		if got := sizeOf(s, c.claims); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestWaitNamesTheFailedChecks(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "[-] quorum: no leader\n[!] disk: slow\n[-] replicas: 2 are behind\nnot ready", http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	host, port, err := net.SplitHostPort(server.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	p := podWith("a")
+	p.Status.PodIP = host
+	if err := json.Unmarshal([]byte(`{"containers":[{"ports":[{"name":"monitoring","containerPort":`+port+`}]}]}`), &p.Spec); err != nil {
+		t.Fatal(err)
+	}
+
+	d := decide([]statefulSet{{pods: []pod{p}}}, nil)
+	if d.unready == nil {
+		t.Fatalf("the decision is %+v", d)
+	}
+	if got := failedChecks(t.Context(), *d.unready); got != "quorum: no leader; replicas: 2 are behind" {
+		t.Errorf("got %q", got)
+	}
+}
