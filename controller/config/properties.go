@@ -9,12 +9,10 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
-
-	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // MaxPropertiesBytes bounds a .properties file: a larger one is surely not meant as such.
-const MaxPropertiesBytes = textfile.MaxBytes
+const MaxPropertiesBytes = 4 << 20
 
 // ParseProperties reads a .properties file in Java's format (java.util.Properties.load), in UTF-8 or else Latin-1:
 //

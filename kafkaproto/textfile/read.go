@@ -12,7 +12,7 @@ import (
 )
 
 // MaxBytes limits the text that ReadFile returns.
-const MaxBytes = 4 << 20
+const MaxBytes = 32 << 20
 
 // ErrBinary reports a zero byte, which no text contains.
 var ErrBinary = errors.New("the file is binary, or UTF-16 without a byte order mark: save it as UTF-8")

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -92,15 +90,11 @@ func (o groupSeek) request(e *env, group string, shift bool) (s groups.Seek, err
 }
 
 func (e *env) readOffsets(path string) (offsets.Table, error) {
-	if path == "-" {
-		return offsets.ParseTable(e.stdin)
-	}
-	file, err := os.Open(path)
+	text, err := e.readText(path)
 	if err != nil {
 		return nil, err
 	}
-	table, err := offsets.ParseTable(file)
-	return table, cmp.Or(err, file.Close())
+	return offsets.ParseTable(text)
 }
 
 func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, seek groups.Seek) error {

@@ -56,6 +56,14 @@ func (e *env) addLoginFlags(set *pflag.FlagSet) {
 
 func isLoginFlag(f *pflag.Flag) bool { return f.Annotations[loginFlag] != nil }
 
+// readText returns the text of a file, or of standard input for the name "-".
+func (e *env) readText(file string) (string, error) {
+	if file == "-" {
+		return textfile.Read(e.stdin, textfile.MaxBytes)
+	}
+	return textfile.ReadFile(file)
+}
+
 // readSecret returns the only line of a file.
 func readSecret(file string) (string, error) {
 	text, err := textfile.ReadFile(file)

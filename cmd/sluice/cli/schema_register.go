@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"os"
 	"strconv"
 	"strings"
 
@@ -35,26 +34,14 @@ func (o *schemaFileFlags) read(e *env, file string) (s schemas.Schema, err error
 		}
 		s.References = append(s.References, ref)
 	}
-	s.Text, err = e.readSchemaFile(file)
-	return s, err
-}
-
-// readSchemaFile reads standard input for the name "-".
-func (e *env) readSchemaFile(file string) (string, error) {
-	in := e.stdin
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return "", usagef("%w", err)
-		}
-		defer f.Close()
-		in = f
+	text, err := e.readText(file)
+	if err == nil {
+		s.Text, err = schemas.FileText(text)
 	}
-	text, err := schemas.ReadText(in)
 	if err != nil {
-		return "", usagef("%s: %w", file, err)
+		return s, usagef("read the schema: %w", err)
 	}
-	return text, nil
+	return s, nil
 }
 
 func (e *env) schemaRegisterCommand(url *string) *cobra.Command {

@@ -13,7 +13,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/meta"
-	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // passwordChange is the input of `user create` and `user password`.
@@ -94,7 +93,7 @@ func (e *env) newPassword(file string) (password string, err error) {
 	}
 	input, ok := e.stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(input.Fd())) {
-		text, err := textfile.Read(e.stdin, textfile.MaxBytes)
+		text, err := e.readText("-")
 		if err != nil {
 			return "", usagef("standard input: %w", err)
 		}

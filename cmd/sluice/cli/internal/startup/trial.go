@@ -2,7 +2,6 @@ package startup
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 
@@ -32,12 +31,6 @@ func CheckTrial(static *config.Static, dir string) error {
 
 // readProperties returns nil for a file that cannot be read.
 func readProperties(name string) map[string]string {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-
-	values, _ := config.ParseProperties(f)
-	return values
+	layer, _ := readLayer(name)
+	return layer.Values
 }

@@ -8,13 +8,14 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 const (
 	// maxErrors is the number of errors after which a file is not read further.
 	maxErrors = 20
 	// maxExpandedBytes and maxMergeDepth bound the work that aliases can cause.
-	maxExpandedBytes = 4 * maxFileBytes
+	maxExpandedBytes = 4 * textfile.MaxBytes
 	maxMergeDepth    = 16
 )
 

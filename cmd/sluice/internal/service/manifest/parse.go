@@ -23,8 +23,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
-const maxFileBytes = 32 << 20
-
 // Load parses the file at a path.
 func Load(path string) (*File, error) {
 	in, err := os.Open(path)
@@ -38,7 +36,7 @@ func Load(path string) (*File, error) {
 // Parse reads all YAML documents of a stream. Its errors start with name and the line.
 func Parse(name string, in io.Reader) (*File, error) {
 	whole := place{file: name}
-	text, err := textfile.Read(in, maxFileBytes)
+	text, err := textfile.Read(in, textfile.MaxBytes)
 	if err != nil {
 		return nil, whole.invalid("%v", err)
 	}

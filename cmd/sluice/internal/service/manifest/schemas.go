@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // schema declares a version of a subject, the subject's compatibility level, or both.
@@ -61,13 +61,12 @@ func (r *reader) schemaFile(n *yaml.Node, path string) string {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(r.file), path)
 	}
-	in, err := os.Open(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		r.failf(n, "%v", err)
 		return ""
 	}
-	defer in.Close()
-	text, err := schemas.ReadText(in)
+	text, err = schemas.FileText(text)
 	switch r.expanded += len(text); {
 	case err != nil:
 		r.failf(n, "%s: %v", path, err)

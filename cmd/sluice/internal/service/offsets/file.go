@@ -1,14 +1,11 @@
 package offsets
 
 import (
-	"io"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
 // Table holds an offset for each of its partitions.
@@ -17,11 +14,7 @@ type Table map[service.Partition]int64
 // ParseTable reads lines of topic, partition and offset. The separator is white space (rpk), a comma
 // (kafka-consumer-groups.sh --export), a semicolon or a slash (sluice group offsets -o name). Lines may end in CR. A header
 // row may name the three columns in any order, and may follow a title.
-func ParseTable(r io.Reader) (Table, error) {
-	data, err := textfile.Read(r, math.MaxInt32)
-	if err != nil {
-		return nil, service.Errorf(service.Invalid, "%w", err)
-	}
+func ParseTable(data string) (Table, error) {
 	table, order := Table{}, []int{0, 1, 2}
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(data), "\n")
 	header := slices.IndexFunc(lines, func(text string) bool { return columnOrder(cells(text)) != nil })
