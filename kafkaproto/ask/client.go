@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -30,7 +29,8 @@ type Client struct{ r Requester }
 // New makes a client that sends by r.
 func New(r Requester) *Client { return &Client{r} }
 
-// Latest gives the newest record with the key; a tombstone is one. ErrNone: there is none.
+// Latest gives the newest record with the key; a tombstone is one. ErrNone: there is none. ErrIncomplete: a newer
+// one may exist, and the result is the newest that was found, or nil.
 func (c *Client) Latest(ctx context.Context, topic string, key []byte) (*Record, error) {
 	return c.one(ctx, Query{Topic: topic, Value: key, Latest: true})
 }
@@ -55,7 +55,7 @@ func (c *Client) At(ctx context.Context, topic string, partition int32, offset k
 }
 
 // History gives the records that match, newest first, as many as q.Limit allows; 0: all. It ends with the
-// first error.
+// first error, which comes before any record that may be outdated.
 func (c *Client) History(ctx context.Context, q Query) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		for a, err := range c.Pages(ctx, q) {
@@ -68,44 +68,39 @@ func (c *Client) History(ctx context.Context, q Query) iter.Seq2[*Record, error]
 					return
 				}
 			}
-			if err := a.Skipped(); err != nil {
-				yield(nil, err)
-				return
-			}
 		}
 	}
 }
 
 // one gives the one record that q asks for.
 func (c *Client) one(ctx context.Context, q Query) (*Record, error) {
-	a, err := c.Find(ctx, q)
+	a, err := Collect(q, Pages(ctx, q, c.Ask))
 	if err != nil {
 		return nil, err
 	}
 	return a.One()
 }
 
-// One gives the newest record of an answer. ErrNone is certain; an answer that is not complete and has no
-// record is another error. So is one that skipped an unreadable batch, which may hold a newer record.
+// One gives the newest record of an answer. ErrNone is certain. An answer that is not complete may lack a newer record, so
+// it gives ErrIncomplete, with the newest record that it has or nil.
 func (a *Answer) One() (*Record, error) {
 	switch {
-	case a.skippedBatch():
-		return nil, a.Skipped()
 	case len(a.Records) > 0:
-		return &a.Records[0], nil
+		return &a.Records[0], a.incomplete()
 	case !a.Complete:
-		return nil, cmp.Or(a.Skipped(), a.Undecided(), ErrIncomplete)
+		return nil, a.incomplete()
 	case len(a.Partitions) == 1 && a.Partitions[0].Note != "":
 		return nil, fmt.Errorf("%w: %s", ErrNone, a.Partitions[0].Note)
 	}
 	return nil, ErrNone
 }
 
-// skippedBatch reports whether a batch was unreadable. The range of an unavailable partition has no end.
-func (a *Answer) skippedBatch() bool {
-	return slices.ContainsFunc(a.Partitions, func(p Partition) bool {
-		return slices.ContainsFunc(p.Skipped, func(s Skip) bool { return s.To > s.From })
-	})
+// incomplete is an ErrIncomplete that says what the answer lacks, or nil.
+func (a *Answer) incomplete() error {
+	if a.Complete {
+		return nil
+	}
+	return cmp.Or(a.Skipped(), a.Undecided(), ErrIncomplete)
 }
 
 // ErrIncomplete means that something could not be looked at.
@@ -197,14 +192,28 @@ func explain(err error) error {
 	return fmt.Errorf("find records: %w%s", err, hint)
 }
 
-// Pages asks until all is found, or q.Limit is reached, and gives each answer.
+// Pages asks until all is found, or q.Limit is reached, and gives each answer. An answer that lacks a part comes with
+// ErrIncomplete, and the caller may continue.
 func (c *Client) Pages(ctx context.Context, q Query) iter.Seq2[*Answer, error] {
-	return Pages(ctx, q, c.Ask)
+	return func(yield func(*Answer, error) bool) {
+		for a, err := range Pages(ctx, q, c.Ask) {
+			if err == nil {
+				err = cmp.Or(a.Skipped(), a.Undecided())
+			}
+			if !yield(a, err) {
+				return
+			}
+		}
+	}
 }
 
-// Find is Pages in one answer. With an error it gives what was found before.
+// Find is Pages in one answer. With an error, such as ErrIncomplete, it gives what was found.
 func (c *Client) Find(ctx context.Context, q Query) (*Answer, error) {
-	return Collect(q, Pages(ctx, q, c.Ask))
+	a, err := Collect(q, Pages(ctx, q, c.Ask))
+	if err != nil {
+		return a, err
+	}
+	return a, cmp.Or(a.Skipped(), a.Undecided())
 }
 
 // Pages asks step by step until all is found, or q.Limit is reached.

@@ -30,7 +30,7 @@ func Example() {
 		fmt.Println("no record has this key")
 		return
 	case errors.Is(err, ask.ErrIncomplete):
-		fmt.Println("an unreadable batch may hold a newer record")
+		fmt.Println("a newer record may exist")
 		return
 	}
 	check(err)
