@@ -60,9 +60,9 @@ func TestErasureLeavesNoBytes(t *testing.T) {
 		})
 		r.Expect(1, `ada +0 +segment +1,2,3 +never(?s:.*)ada +2 +segment +1,2,3 +unknown`, "topic erase people ada --check --wait")
 
-		r.Expect(0, `(?s)max.compaction.lag.ms.*would erase key "ada" in people/0`, "topic erase people ada --dry-run")
+		r.Expect(4, `(?s)would erase key "ada" in people/0.*max.compaction.lag.ms`, "topic erase people ada --dry-run")
 		r.Stop(3)
-		r.Expect(0, `wrote 2 tombstones`, "topic erase people ada carol --yes")
+		r.Expect(4, `(?s)wrote 2 tombstones.*max.compaction.lag.ms`, "topic erase people ada carol --yes")
 		r.Sluice("topic alter people -c max.compaction.lag.ms=3000 --yes")
 		time.Sleep(time.Minute)
 		r.Expect(6, `replica +3 +unknown +its broker is down`, "topic erase people ada --check --wait --timeout 90s")

@@ -41,6 +41,7 @@ func (e *env) topicEraseCommand() *cobra.Command {
 		Use:   "erase TOPIC KEY...",
 		Short: "Erase keys from a compacted topic, and check that their values are gone",
 		Long: `Writes a tombstone to every partition that has a value of the key. Compaction removes the values later.
+If the topic has no deadline for that (max.compaction.lag.ms), the command writes the tombstones and exits with 4.
 Write a key that has a schema as consume prints it.
 --check reads the topic's files on every broker and in the bucket. It exits with 0 if no value is left, with 1 if
 one is, and with 6 if a place could not be searched. --wait repeats the check until none is left, until someone
@@ -105,11 +106,14 @@ func (e *env) topicErase(ctx context.Context, t erasure.Topic, o *topicErase, bo
 	case !policy.Compacted && !o.check:
 		return failf(exitConflict, "topic %s is not compacted, so a tombstone would erase nothing. Retention or `sluice topic trim` deletes its records with all "+
 			"earlier ones. If only the latest record of each key is needed, set cleanup.policy=compact,delete", t.Name)
-	case policy.Compacted && !policy.Deadline:
-		e.warn("topic %s has no deadline for compaction, so erased values can stay indefinitely; to set one day, run: "+
-			"sluice topic alter %s -c max.compaction.lag.ms=86400000", t.Name, shellArg(t.Name))
 	}
 	o.compacted = policy.Compacted
+
+	var endless error
+	if policy.Compacted && !policy.Deadline {
+		endless = failf(exitConflict, "topic %s has no deadline for compaction, so erased values can stay indefinitely; to set one day, run: "+
+			"sluice topic alter %s -c max.compaction.lag.ms=86400000", t.Name, shellArg(t.Name))
+	}
 
 	var mapper *keyforms.Mapper
 	if o.text {
@@ -124,7 +128,7 @@ func (e *env) topicErase(ctx context.Context, t erasure.Topic, o *topicErase, bo
 	check := &erasure.Check{Topic: t, Keys: erasure.NewKeys(o.keys, mapper)}
 	if !o.check {
 		if done, err := e.writeTombstones(ctx, check, o); !done || !o.wait {
-			return err
+			return cmp.Or(err, endless)
 		}
 	}
 	remnants, err := e.awaitErasure(ctx, check, o, bound)
@@ -139,6 +143,9 @@ func (e *env) topicErase(ctx context.Context, t erasure.Topic, o *topicErase, bo
 	e.say("%s", unseenCopies)
 	switch {
 	case slices.ContainsFunc(remnants, func(r erasure.Remnant) bool { return r.Key >= 0 || r.Passing() }):
+		if endless != nil {
+			return failf(exitFailed, "the erasure is not complete: %v", endless)
+		}
 		return failf(exitFailed, "the erasure is not complete")
 	case len(remnants) > 0:
 		return failf(exitUnreachable, "the erasure cannot be confirmed, because some places could not be searched")
