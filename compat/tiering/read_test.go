@@ -186,7 +186,7 @@ func TestEveryReaderOfEvictedRecords(t *testing.T) {
 		for broker := range 3 {
 			c.awaitFetched(broker+1, 0, end)
 		}
-		c.prints("consume orders -e", c.all, nil)
+		c.prints("consume orders -e --read-uncommitted", c.all, nil)
 		c.prints("consume orders -e --read-committed", c.committed, nil)
 
 		sameKey := func(r *kgo.Record) bool { return string(r.Key) == string(one.Key) }
@@ -224,7 +224,7 @@ func TestEveryReaderOfEvictedRecords(t *testing.T) {
 		store.Fail()
 		standby.Start(1)
 		later := c.write(ctx, c.producer(), int(binary.BigEndian.Uint32(one.Value[1:])))
-		standby.prints(fmt.Sprint("consume orders -e -o ", end), later, nil)
+		standby.prints(fmt.Sprint("consume orders -e --read-uncommitted -o ", end), later, nil)
 		store.Heal()
 		c.committed = append(c.committed, later...)
 		standby.awaitEvicted("orders")

@@ -175,7 +175,7 @@ func TestRestoreOnFewerBrokers(t *testing.T) {
 			"consume jobs --share -g jobs -n 1":              "^4\n$",
 			"consume aborted -o start -e --read-committed":   "^0\n$",
 			"consume committed -o start -e --read-committed": "^0\ncrossing\n$",
-			"consume aborted -o start -e -n 2":               "^0\ncrossing\n$",
+			"consume aborted -e -n 2 --read-uncommitted":     "^0\ncrossing\n$",
 		} {
 			if out := next.Sluice(line); !regexp.MustCompile(want).MatchString(out) {
 				t.Errorf("%s: got %q, want %q", line, out, want)

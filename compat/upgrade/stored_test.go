@@ -235,7 +235,7 @@ func (d *deployment) prepared() twophase.Token {
 }
 
 func checkTransactions(d *deployment) {
-	d.prints("consume -e "+ledger, "committed aborted prepared open")
+	d.prints("consume -e --read-committed=false "+ledger, "committed aborted prepared open")
 	d.prints("consume -e --read-committed "+ledger, "committed")
 	d.prepared()
 }

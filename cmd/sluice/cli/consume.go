@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
 // consumeFlags are the flags of consume.
@@ -25,6 +24,7 @@ type consumeFlags struct {
 	null         bool
 	jsonLines    bool
 	committed    bool
+	uncommitted  bool
 	share        bool
 	regex        bool
 	ack          string
@@ -35,6 +35,8 @@ type consumeFlags struct {
 	discovery topicDiscovery
 	// commitStart is true for Kafka's console consumer, and for a start at the end.
 	commitStart bool
+	// stable is --read-committed, with which the end of a partition is its last stable offset.
+	stable bool
 	// keep tells which records are printed and counted; nil: all.
 	keep func(*kgo.Record) bool
 }
@@ -45,6 +47,8 @@ func (e *env) consumeCommand() *cobra.Command {
 		Use:   "consume TOPIC...",
 		Short: "Consume records from topics and print them",
 		Long: `Waits for new records unless an offset range, -e or -n sets an end.
+Only committed records are printed. If an open transaction holds back a part of the range for longer than --timeout,
+the command exits with 6.
 If the topic has a schema, records are printed as JSON, except with --raw or a format with lengths or encodings.
 On a terminal, control characters in records are escaped. Piped or redirected output is not escaped.
 With -g, -e also waits until the other members have committed the current records of their partitions.
@@ -66,7 +70,9 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
 		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			declined := cmd.Flags().Changed("read-committed") && !o.stable // also by the property isolation.level
+			o.committed = !o.uncommitted && !declined
 			if err := o.check(e); err != nil {
 				return err
 			}
@@ -92,7 +98,8 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
 	f.BoolVar(&o.share, "share", false, "consume as a queue: -g names a share group")
 	f.StringVar(&o.ack, "ack", "", "with --share: accept (default), release or reject each record")
 	f.BoolVarP(&o.null, "null", "Z", false, "print null keys and values as NULL")
-	f.BoolVar(&o.committed, "read-committed", false, "use isolation level read_committed")
+	f.BoolVar(&o.stable, "read-committed", false, "end a range before an open transaction, instead of waiting for it")
+	f.BoolVar(&o.uncommitted, "read-uncommitted", false, "include records of open and aborted transactions")
 	o.decode.register(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("group", e.completeGroups)
 	return cmd
@@ -177,46 +184,25 @@ func (e *env) planReader(ctx context.Context, c *client, o *consumeFlags, topics
 		return groupReader(ctx, c, o, topics)
 	}
 
-	written, err := o.writtenEnds(ctx, c, topics)
-	if err != nil {
-		return reader{}, err
-	}
 	spans, err := o.resolve(ctx, c, topics)
 	if err != nil {
 		return reader{}, err
 	}
 	e.warnSkipped(o, spans)
-	e.warnOfOpenTransactions(written, spans)
 	return directReader(o, spans), nil
 }
 
 func (o *consumeFlags) resolve(ctx context.Context, c *client, topics []string) (offsets.Spans, error) {
-	return offsets.Resolve(ctx, c.service(), offsets.Query{Topics: topics, Partitions: o.partitions, Range: o.offsets, Committed: o.committed})
+	return offsets.Resolve(ctx, c.service(), offsets.Query{
+		Topics: topics, Partitions: o.partitions, Range: o.offsets, Committed: o.committed && !o.awaitsTransactions(),
+	})
 }
 
-// writtenEnds returns the high watermarks if the command saves the committed records up to the end, as for produce -J.
-func (o *consumeFlags) writtenEnds(ctx context.Context, c *client, topics []string) (offsets.Spans, error) {
-	saves := o.committed && o.decode.raw && o.form == formLines
-	if !saves || !o.offsets.Bounded || o.offsets.To != (offsets.Position{Whence: offsets.FromEnd}) {
-		return nil, nil
-	}
-	return offsets.Resolve(ctx, c.service(), offsets.Query{Topics: topics, Partitions: o.partitions})
-}
-
-// warnOfOpenTransactions takes high watermarks from before the stable offsets, so that later writes cause no warning.
-func (e *env) warnOfOpenTransactions(written, stable offsets.Spans) {
-	var held []string
-	for k, s := range stable {
-		if s.End < written[k].End {
-			held = append(held, fmt.Sprintf("%s/%d", k.Topic, k.Number))
-		}
-	}
-
-	if len(held) > 0 {
-		slices.Sort(held)
-		e.warn("the output omits the records that follow an open transaction in %s; repeat the command after it has ended "+
-			"(see sluice txn list)", wording.SomeOf(held))
-	}
+// awaitsTransactions reports whether the range includes the records that follow an open transaction. It always does
+// when records are saved for produce -J, because the copy would lack them.
+func (o *consumeFlags) awaitsTransactions() bool {
+	saves := o.decode.raw && o.form == formLines
+	return o.committed && o.offsets.Bounded && (!o.stable || saves)
 }
 
 // warnSkipped tells when an exact offset is no longer, or not yet, in the log.

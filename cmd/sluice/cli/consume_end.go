@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -57,7 +58,8 @@ func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error)
 		Uncommitted: own && !r.o.committed, // another member need not commit past markers and aborted records
 	}
 	next, err := browse.Read(ctx, c.service(), q)
-	if err == nil && !own && len(next.Records) == 0 && !next.Unfinished && next.Ends[k.Number] < s.To {
+	hidden := err == nil && len(next.Records) == 0 && !next.Unfinished && next.Ends[k.Number] < s.To
+	if hidden && (!own || r.o.awaitsTransactions()) {
 		// An open transaction hides the rest of the range. A matcher omits the markers.
 		q.After[k.Number], q.Uncommitted = max(s.From, next.Ends[k.Number]), true
 		q.Matcher = func(int32) browse.Matcher { return func(*batch.Record) (bool, error) { return true, nil } }
@@ -76,6 +78,8 @@ func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error)
 	case len(next.Records) > 0 && int64(next.Records[0].ID.Offset) < s.To:
 		if !own {
 			r.sayOnce("waiting for another member of group %q to consume %s/%d up to offset %d", r.o.group, k.Topic, k.Number, s.To)
+		} else if hidden {
+			return false, r.awaitTransaction(e, k)
 		}
 		return false, nil
 	case next.Unfinished && next.Next[k.Number] < s.To: // it has only passed aborted or empty batches so far
@@ -84,6 +88,23 @@ func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error)
 		return false, nil
 	}
 	return true, nil
+}
+
+// awaitTransaction fails once an open transaction has held back the range for the timeout.
+func (r *reader) awaitTransaction(e *env, k service.Partition) error {
+	if r.heldSince.IsZero() {
+		r.heldSince = time.Now()
+	}
+	if time.Since(r.heldSince) < e.timeout {
+		r.sayOnce("waiting for an open transaction in %s/%d", k.Topic, k.Number)
+		return nil
+	}
+
+	remedy := "repeat the command after it has ended (see sluice txn list)"
+	if !r.o.stable {
+		remedy += ", or add --read-committed to end before it"
+	}
+	return failf(exitUnreachable, "the output omits the records that follow an open transaction in %s/%d; %s", k.Topic, k.Number, remedy)
 }
 
 // sayOnce reports why the command has not ended, unless the last report gave the same kind of reason.

@@ -25,17 +25,18 @@ const idleEnd = time.Second
 
 // reader reads the ranges of partitions that are still open, or those that a group gives it.
 type reader struct {
-	o        *consumeFlags
-	opts     []kgo.Opt
-	open     offsets.Spans // what is left of each partition's range
-	bounded  bool
-	left     int64         // records of -n that are still to come; MaxInt64 without a bound
-	group    *assignment   // nil without a group
-	taken    []*kgo.Record // the group's records whose output is not yet written
-	fetches  *fetchCounter
-	failures pollFailures
-	progress *progress
-	said     string // the format of the last message about a wait
+	o         *consumeFlags
+	opts      []kgo.Opt
+	open      offsets.Spans // what is left of each partition's range
+	bounded   bool
+	left      int64         // records of -n that are still to come; MaxInt64 without a bound
+	group     *assignment   // nil without a group
+	taken     []*kgo.Record // the group's records whose output is not yet written
+	fetches   *fetchCounter
+	failures  pollFailures
+	progress  *progress
+	said      string    // the format of the last message about a wait
+	heldSince time.Time // when an open transaction was found to hold back the next record
 }
 
 func (o *consumeFlags) newReader() reader {
@@ -168,6 +169,7 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 		}
 		if n > 0 {
 			lastRecord = time.Now()
+			r.heldSince = time.Time{}
 		} else if e.records.Idle > 0 && time.Since(lastRecord) >= e.records.Idle {
 			return nil
 		}

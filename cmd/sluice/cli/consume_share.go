@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
@@ -41,7 +42,7 @@ func (o *consumeFlags) checkShare() error {
 	case o.placed:
 		return usagef("-o cannot set an offset with --share; use the group setting share.auto.offset.reset, or run: "+
 			"sluice group seek --share --to OFFSET --topic TOPIC %s", shellArg(o.group))
-	case o.committed:
+	case o.stable:
 		return usagef("the isolation level of a share group is a group setting; run: "+
 			"sluice config set group %s share.isolation.level=read_committed", shellArg(o.group))
 	}
@@ -55,6 +56,8 @@ type shareReader struct {
 	printer *printer
 	logs    offsets.Spans // when the command started
 	left    int64         // records until -n is reached
+	// getsAborted is true if the group has the default isolation level, and the user has not asked for it.
+	getsAborted bool
 	// unconfirmed is the most recent error of an acknowledgement.
 	unconfirmed atomic.Pointer[error]
 }
@@ -125,6 +128,9 @@ func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) e
 	startsAtEnd := slices.ContainsFunc(settings.Configs, func(s kadm.Config) bool {
 		return s.Key == "share.auto.offset.reset" && s.MaybeValue() == "latest"
 	})
+	r.getsAborted = r.o.committed && slices.ContainsFunc(settings.Configs, func(s kadm.Config) bool {
+		return s.Key == "share.isolation.level" && s.MaybeValue() != "read_committed" && s.Source == kmsg.ConfigSourceDefaultConfig
+	})
 	for _, log := range r.logs {
 		if g.Type == groupadmin.Missing && startsAtEnd && log.Start < log.End {
 			r.e.say("the new share group skips existing records (share.auto.offset.reset=latest); to receive them, "+
@@ -163,6 +169,12 @@ func (r *shareReader) poll(c *client) error {
 
 // deliver prints the records of one poll. If the output fails it releases them for another consumer.
 func (r *shareReader) deliver(c *client, got kgo.Fetches) error {
+	if r.getsAborted && slices.ContainsFunc(got.Records(), func(rec *kgo.Record) bool { return rec.Attrs.IsTransactional() }) {
+		c.MarkAcks(kgo.AckRelease)
+		return failf(exitConflict, "the topic has transactions, and the group would receive aborted records; add --read-uncommitted, or run: "+
+			"sluice config set group %s share.isolation.level=read_committed", shellArg(r.o.group))
+	}
+
 	var err error
 	got.EachPartition(func(t kgo.FetchTopicPartition) {
 		for _, rec := range t.Records {

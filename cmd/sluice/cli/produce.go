@@ -37,6 +37,7 @@ type produceFlags struct {
 	encode           encodeFlags
 	partitionerName  string
 	partitioner      partitioner
+	partitionerSet   bool
 
 	// These are for -J.
 	jsonLines                 bool
@@ -62,7 +63,7 @@ TOPIC replaces the topic of the lines, and must exist. After a failure, the comm
   echo 'u1:' | sluice produce orders -K: -Z         # a tombstone
   sluice produce orders --value-schema latest < orders.jsonl
   sluice produce orders -o jsonl < lines            # print each record's partition and offset
-  sluice consume orders -e -J --raw --read-committed | sluice produce copy -J`,
+  sluice consume orders -e -J --raw | sluice produce copy -J`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},

@@ -166,7 +166,7 @@ func TestSavingWarnsOfAnOpenTransaction(t *testing.T) {
 		f.ok("later", "produce", "orders")
 
 		const save = "consume orders -e -J --raw --read-committed"
-		f.failsWith(save, 0, "omits the records that follow an open transaction in orders/0")
+		f.failsWith(save+" --timeout 2s", exitUnreachable, "omits the records that follow an open transaction in orders/0")
 		if err := c.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
 			t.Fatal(err)
 		}

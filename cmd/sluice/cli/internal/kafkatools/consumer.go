@@ -95,6 +95,9 @@ func (c *call) consumption() (job consumption, err error) {
 		properties["isolation.level"] = c.get("isolation-level")
 	}
 	job.to, err = c.connection(properties)
+	if job.to.Properties["isolation.level"] == "" {
+		job.args = append(job.args, "--read-uncommitted")
+	}
 	return job, err
 }
 
