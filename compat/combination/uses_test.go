@@ -202,11 +202,14 @@ func (c *cell) delayAndReplay(q *subject) {
 
 	line := "queue replay " + q.name + " --since " + wanted[0].sent.UTC().Format(time.RFC3339Nano)
 	r := c.Try(line)
+	warned := strings.Contains(r.Stderr, "would repeat up to")
+	if warned {
+		r = c.Try(line + " --yes")
+	}
 	c.log("sluice %s: %s", line, r.Stderr)
 	c.insist("the replay of "+q.name, r.Err())
 	clear(c.desk.latest)
 	second := c.runWorkers(shift{"/", hasAccepted(wanted)}, q)
-	warned := strings.Contains(r.Stderr, "warning: the replay repeats")
 	if !warned && slices.ContainsFunc(second, earlier[0].isAccepted) {
 		c.report(earlier[0].violates(returned, "a replay of later jobs has repeated it without a warning"))
 	}

@@ -138,16 +138,11 @@ func TestRedriveGroupIsProtected(t *testing.T) {
 		const group = "sluice-redrive-dlq.jobs"
 		o := newOperator(t, 3)
 		o.rejectedQueue("jobs", []string{"a", "b"})
-		o.Sluice("queue alter jobs --keep-finished 1h") // Otherwise retention may delete the letters before the seek back.
 		for _, command := range []string{
 			"group delete %s --yes", "group delete-offsets %s --topic dlq.jobs --yes", "consume dlq.jobs -e -g %s",
+			"group seek %s --to end", "group seek %s --by 1",
 		} {
 			o.fails(fmt.Sprintf(command, group), 4, "sluice redrive dlq.jobs --list")
-		}
-		for _, target := range []string{" --to end", " --by 1"} { // without a terminal
-			o.Expect(0, "discards pending dead letters of dlq.jobs", "group seek "+group+target)
-			time.Sleep(5 * time.Second)
-			o.Sluice("group seek " + group + " --to start")
 		}
 		o.Await("run sluice redrive dlq.jobs", "group describe "+group)
 		cl := o.Connect()

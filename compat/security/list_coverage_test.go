@@ -46,8 +46,8 @@ func TestListsNameAnUnavailableShard(t *testing.T) {
 		const groups, transactions = `available for __consumer_offsets-\d`, `available for __transaction_state-\d`
 		rest.Expect(6, transactions, "txn list")
 		rest.Expect(6, transactions, "txn list --state prepared")
-		rest.Expect(0, groups, "group list")
-		rest.Expect(0, groups, "queue list")
+		rest.Expect(6, groups, "group list")
+		rest.Expect(6, groups, "queue list")
 		rest.Expect(0, groups, "topic add-partitions events --total 2 --dry-run")
 		rest.Expect(0, groups, "topic delete events --yes")
 
@@ -61,7 +61,8 @@ func TestListsNameAnUnavailableShard(t *testing.T) {
 		if progress != coord.PartitionOf(queues[0], 3) && progress != coord.PartitionOf(queues[1], 3) {
 			queue = queues[1] // A deletion needs the progress group.
 		}
-		rest.Expect(0, groups, "queue delete --yes "+queue)
+		rest.Expect(6, groups, "queue delete --yes "+queue)
+		rest.Expect(0, groups, "queue delete --yes --force "+queue)
 		rest.Sluice("topic describe dlq." + queue)
 
 		s.Must(s.Brokers[2].Launch())

@@ -45,12 +45,18 @@ func (s *jobSelection) matches(j authz.Job) bool {
 	return (!s.byName() || slices.Contains(names[j.Kind], j.Name)) && (!s.byAuthor() || author)
 }
 
-func (e *env) findJobs(ctx context.Context, c *client, s *jobSelection, q authz.JobQuery) ([]authz.Job, error) {
+// withJobs passes the selected jobs to use. It then fails if a part of the jobs could not be listed.
+func (s *jobSelection) withJobs(ctx context.Context, c *client, q authz.JobQuery, use func([]authz.Job) error) error {
 	report, err := access.Jobs(ctx, c.service(), q)
-	if report.Incomplete != "" {
-		writeTo(e.stderr, "warning: %s\n", report.Incomplete)
+	if err != nil {
+		return err
 	}
-	return slices.DeleteFunc(report.Jobs, func(j authz.Job) bool { return !s.matches(j) }), err
+
+	err = use(slices.DeleteFunc(report.Jobs, func(j authz.Job) bool { return !s.matches(j) }))
+	if report.Incomplete != "" {
+		return errors.Join(failf(exitUnreachable, "%s; try again", report.Incomplete), err)
+	}
+	return err
 }
 
 var jobListing = listing[authz.Job]{
@@ -82,11 +88,7 @@ An author keeps the groups that it had when it set the work up.`,
   sluice acl authors --principal alice -o json`,
 		RunE: func(*cobra.Command, []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
-				jobs, err := e.findJobs(ctx, c, &s, authz.JobQuery{})
-				if err != nil {
-					return err
-				}
-				return show(e, form, jobListing, jobs)
+				return s.withJobs(ctx, c, authz.JobQuery{}, func(jobs []authz.Job) error { return show(e, form, jobListing, jobs) })
 			})
 		},
 	}
@@ -111,11 +113,7 @@ may read the view. You need the permissions to set it up. If it would not run as
 				return usagef("give --topic, --group, --mirror, --principal or --no-author")
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
-				jobs, err := e.findJobs(ctx, c, &s, authz.JobQuery{AsCaller: true})
-				if err != nil {
-					return err
-				}
-				return e.takeOver(c, &s, jobs, dryRun)
+				return s.withJobs(ctx, c, authz.JobQuery{AsCaller: true}, func(jobs []authz.Job) error { return e.takeOver(c, &s, jobs, dryRun) })
 			})
 		},
 	}

@@ -92,10 +92,7 @@ func (e *env) seeds(props properties) []string {
 		if s = strings.TrimSpace(s); s == "" && len(out) > 0 {
 			continue
 		}
-		if scheme, addr, ok := strings.Cut(s, "://"); ok { // Kafka's clients ignore the listener name too.
-			if strings.HasSuffix(strings.ToUpper(scheme), "SSL") && !props.usesTLS() && e.login.ca == "" {
-				e.warn("%s:// does not enable TLS; set --tls-ca or security.protocol", scheme)
-			}
+		if _, addr, ok := strings.Cut(s, "://"); ok { // Kafka's clients ignore the listener name too.
 			s = addr
 		}
 		if _, _, err := net.SplitHostPort(s); err != nil {

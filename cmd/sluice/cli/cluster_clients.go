@@ -33,9 +33,6 @@ kind, code, client id, principal, address or resource.`,
 				if err != nil {
 					return err
 				}
-				for _, text := range missing {
-					e.warn("%s", text)
-				}
 				all = slices.DeleteFunc(all, func(d activity.Decision) bool {
 					fields := strings.ToLower(strings.Join(d.Fields(), "\n"))
 					return slices.ContainsFunc(args, func(text string) bool { return !strings.Contains(fields, strings.ToLower(text)) })
@@ -43,7 +40,11 @@ kind, code, client id, principal, address or resource.`,
 				if slices.Reverse(all); len(all) == 0 {
 					e.say("no recent decisions about clients")
 				}
-				return show(e, form, listing[activity.Decision]{name: activity.Decision.Client, text: e.decisionText}, all)
+				err = show(e, form, listing[activity.Decision]{name: activity.Decision.Client, text: e.decisionText}, all)
+				if err == nil && len(missing) > 0 {
+					return failf(exitUnreachable, "the list is incomplete: %s", strings.Join(missing, "; "))
+				}
+				return err
 			})
 		},
 	}

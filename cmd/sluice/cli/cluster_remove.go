@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -55,14 +56,14 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 				if err := kafkaf("remove broker "+args[0], kerr.ErrorForCode(resp.ErrorCode), said); err != nil {
 					return err
 				}
-				e.awaitVoters(ctx)
+				unsettled := e.awaitVoters(ctx)
 				if ext.IfEmpty.Has(&resp.UnknownTags) {
 					e.say("broker %d is removed; its data directory is no longer needed", id)
 				} else {
 					e.say("broker %d is removed; this cluster does not check for replicas of topics that you may not describe, "+
 						"so keep its data directory if there are such topics", id)
 				}
-				return nil
+				return unsettled
 			})
 		},
 	}
@@ -70,7 +71,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 }
 
 // awaitVoters waits until the removed node's vote has passed on, so that the next node may be stopped.
-func (e *env) awaitVoters(ctx context.Context) {
+func (e *env) awaitVoters(ctx context.Context) error {
 	err := e.await(ctx, false, func(v *clusterView) string {
 		if v.VotersChanging() || v.Controller < 0 {
 			return "the voters of the controller quorum are being changed"
@@ -78,8 +79,9 @@ func (e *env) awaitVoters(ctx context.Context) {
 		return ""
 	})
 	if err != nil {
-		e.warn("%v; stop no other node until \"sluice cluster wait --healthy\" returns", err)
+		return fmt.Errorf("%w; stop no other node until \"sluice cluster wait --healthy\" returns", err)
 	}
+	return nil
 }
 
 func errNotDrained(id int32, replicas string) error {

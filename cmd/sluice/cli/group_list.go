@@ -35,7 +35,7 @@ func (e *env) groupListCommand() *cobra.Command {
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				found, err := groups.List(ctx, c.service())
-				err = e.warnOfGap(err)
+				err = explainGap(err)
 				if err != nil && len(found) == 0 {
 					return err
 				}
@@ -62,13 +62,12 @@ func (e *env) groupListCommand() *cobra.Command {
 	return cmd
 }
 
-// warnOfGap warns of shards that are missing from a list of groups, and returns any other error.
-func (e *env) warnOfGap(err error) error {
+// explainGap adds the remedy to the error of a list that lacks shards.
+func explainGap(err error) error {
 	if !coverage.IsGap(err) {
 		return err
 	}
-	e.warn(`%v; run "sluice cluster health"`, err)
-	return nil
+	return failf(exitUnreachable, `%v; run "sluice cluster health"`, err)
 }
 
 func wantedState(states []string, state string) bool {

@@ -98,11 +98,7 @@ func (e *env) readOffsets(path string) (offsets.Table, error) {
 }
 
 func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, seek groups.Seek) error {
-	seek.MayDiscard = !e.interactive()
 	plan, err := groups.PlanSeek(ctx, c.service(), seek)
-	if err == nil && plan.Discards != "" {
-		e.warn("advancing group %s discards pending dead letters of %s; --to start makes the kept ones pending again", seek.Group, plan.Discards)
-	}
 	if err == nil && !o.dryRun {
 		err = plan.Apply(ctx, c.service())
 	}

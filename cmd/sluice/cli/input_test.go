@@ -104,7 +104,7 @@ func TestClientProperties(t *testing.T) {
 		f.expectExit(exitUsage, "security.protocol", "", "topic list -X security.protocl=SSL")
 		f.expectExit(exitUsage, "invalid linger.ms", "", "produce orders -X queue.buffering.max.ms=soon")
 		f.expectExit(0, "because security.protocol is PLAINTEXT", "", "topic list -X sasl.username=ada")
-		f.expectExit(0, "does not enable TLS", "", "topic list -b SSL://"+f.addr)
+		f.expectExit(exitUsage, "does not enable TLS", "", "topic list -b SSL://"+f.addr)
 	})
 }
 

@@ -213,7 +213,9 @@ func (in *jsonInput) place(r *kgo.Record, t *jsonTarget, number int64) error {
 	case r.Key != nil:
 		if !t.sampled && t.partitions > 1 {
 			t.sampled = true
-			in.e.warnOfOtherPartitioner(in.c, r.Topic, t.partitions, in.o.partitioner)
+			if err := in.e.checkPartitioner(in.c, r.Topic, t.partitions, in.o); err != nil {
+				return err
+			}
 		}
 		r.Partition = int32(in.o.partitioner.place(r.Key, t.partitions))
 	default:

@@ -55,6 +55,7 @@ func (o *produceFlags) choosePartitioner(given bool) error {
 	}
 
 	o.partitioner = partitioners[at]
+	o.partitionerSet = given
 	o.partitionSet = o.partitionSet || given
 	return nil
 }
@@ -69,29 +70,35 @@ func (p partitioner) misplaced(keyed []browse.Record, partitions int) (n int) {
 	return n
 }
 
-// warnOfOtherPartitioner samples a compacted topic, in which a record replaces only those of its own partition.
-func (e *env) warnOfOtherPartitioner(c *client, topic string, partitions int, chosen partitioner) {
+// checkPartitioner samples a compacted topic, in which a record replaces only those of its own partition.
+// It rejects the default partitioner if another one has filled the topic.
+func (e *env) checkPartitioner(c *client, topic string, partitions int, o *produceFlags) error {
 	ctx, cancel := service.Optional(e.ctx)
 	defer cancel()
 	policy, err := erasure.Topic{Client: c.service(), Name: topic, Patience: lookBound}.Policy(ctx)
 	if err != nil || !policy.Compacted {
-		return
+		return nil
 	}
 	page, err := browse.Read(ctx, c.service(), browse.Query{Topic: topic, Limit: keySample})
 	if err != nil { // A producer need not have Read.
-		return
+		return nil
 	}
 
 	keyed := slices.DeleteFunc(page.Records, func(r browse.Record) bool { return len(r.Key) == 0 })
-	misplaced := chosen.misplaced(keyed, partitions)
+	misplaced := o.partitioner.misplaced(keyed, partitions)
 	if misplaced == 0 {
-		return
+		return nil
 	}
 
 	advice := "no --partitioner fits all of them"
 	if at := slices.IndexFunc(partitioners, func(p partitioner) bool { return p.misplaced(keyed, partitions) == 0 }); at >= 0 {
 		advice = "--partitioner " + partitioners[at].name + " fits all of them"
+		if !o.partitionerSet {
+			return failf(exitConflict, "new records would not replace those of compacted topic %s, whose keys are placed differently; "+
+				"add --partitioner %s", topic, partitioners[at].name)
+		}
 	}
 	e.warn("%d of %s of compacted topic %s are not where the partitioner %s puts their keys, so new records would not replace them; %s",
-		misplaced, count(int64(len(keyed)), "sampled record"), topic, chosen.name, advice)
+		misplaced, count(int64(len(keyed)), "sampled record"), topic, o.partitioner.name, advice)
+	return nil
 }

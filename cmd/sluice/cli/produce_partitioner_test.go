@@ -46,7 +46,7 @@ func TestProducePlacesKeysLikeOtherClients(t *testing.T) {
 			}
 
 			r := f.run(lines, "produce", name, "-J", "-p", "-1")
-			if warned := strings.Contains(r.errOut, "--partitioner "+name+" fits all"); r.code != 0 || warned == (name == "java") {
+			if refused := r.code == exitConflict && strings.Contains(r.errOut, "--partitioner "+name); refused == (name == "java") || !refused && r.code != 0 {
 				t.Errorf("the default on the keys of %s: exit code %d: %s", name, r.code, r.errOut)
 			}
 		}

@@ -52,13 +52,32 @@ func (e *env) loadProperties(cmd *cobra.Command) error {
 	if cmd.Annotations[clientVerb] == "" || cmd.HasSubCommands() {
 		return nil
 	}
+	kafkaTool := e.source.loaded != nil // Kafka's tools ignore the scheme of an address.
 	p, err := e.clientProperties()
+	if err == nil && !kafkaTool {
+		err = e.checkSchemes(p)
+	}
 	if err != nil {
 		return err
 	}
 	e.source.loaded, e.source.file = &p, e.commandConfig
 	e.warnOfIgnored(p)
 	return p.setFlagDefaults(cmd)
+}
+
+// checkSchemes rejects an address such as SSL://host, if the connection to it would not be encrypted.
+func (e *env) checkSchemes(p properties) error {
+	addresses := e.bootstrap
+	if len(addresses) == 0 {
+		addresses = p.list("bootstrap.servers")
+	}
+	for _, address := range addresses {
+		scheme, _, found := strings.Cut(address, "://")
+		if found && strings.HasSuffix(strings.ToUpper(scheme), "SSL") && !p.usesTLS() && e.login.ca == "" {
+			return usagef("%s:// does not enable TLS; add --tls-ca FILE or --tls-ca system, or set security.protocol", scheme)
+		}
+	}
+	return nil
 }
 
 // clientProperties merges the context, --command-config and -X. Later ones win.

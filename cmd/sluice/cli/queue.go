@@ -48,7 +48,7 @@ func (e *env) queueListCommand() *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
 				all, err := queues.List(ctx, c.service())
-				err = e.warnOfGap(err)
+				err = explainGap(err)
 				if err != nil && len(all) == 0 {
 					return err
 				}
@@ -159,7 +159,9 @@ letters or other readers, unless you pass --force. It keeps a dead-letter topic 
 				if err != nil {
 					return err
 				}
-				if loss.Incomplete != nil {
+				if loss.Incomplete != nil && !force {
+					return failf(exitUnreachable, "other groups may use the queue's topics: %v; try again, or add --force", loss.Incomplete)
+				} else if loss.Incomplete != nil {
 					e.warn("other groups may use the queue's topics, and its dead-letter topic is deleted only if all can be listed: %v",
 						loss.Incomplete)
 				}

@@ -71,8 +71,6 @@ func (e *env) queueReplay(ctx context.Context, c *client, name string, since off
 	earlier := "up to " + count(plan.Earlier, "finished job") + " from before --since, because the replay begins at an older unfinished job"
 	if plan.Earlier > 0 && dryRun {
 		e.warn("the replay would repeat %s", earlier)
-	} else if plan.Earlier > 0 && !yes && !e.interactive() {
-		e.warn("the replay repeats %s", earlier)
 	} else if plan.Earlier > 0 {
 		if ok, err := e.confirm("repeat", []string{earlier}, yes, false); !ok {
 			return err

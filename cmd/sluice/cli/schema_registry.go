@@ -2,8 +2,11 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
@@ -122,7 +125,7 @@ func (e *env) lazyRegistry() (open func() (*schemas.Registry, error), closeRegis
 	}
 }
 
-// optionalRegistry lets an export succeed where only the Kafka port can be reached.
+// optionalRegistry lets an export succeed on a cluster that has no registry.
 func (e *env) optionalRegistry(open func() (*schemas.Registry, error)) func() (*schemas.Registry, error) {
 	return func() (*schemas.Registry, error) {
 		r, err := open()
@@ -130,7 +133,8 @@ func (e *env) optionalRegistry(open func() (*schemas.Registry, error)) func() (*
 			return r, nil
 		}
 		if service.KindOf(err) != service.NotFound {
-			e.warn("the schemas are not exported: %v", err)
+			others := slices.DeleteFunc(slices.Clone(manifest.Sections), func(s string) bool { return s == "schemas" })
+			return nil, fmt.Errorf("%w; to export without the schemas, add --only %s", err, strings.Join(others, ","))
 		}
 		return nil, manifest.ErrNoRegistry
 	}

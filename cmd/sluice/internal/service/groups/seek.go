@@ -50,8 +50,6 @@ type Seek struct {
 	Group  string
 	Topics Selection // by default, the topics that have offsets
 	Share  bool      // create a missing group as a share group
-	// MayDiscard lets redrive's group advance, which discards pending dead letters.
-	MayDiscard bool
 
 	To        *offsets.Position
 	By        *int64
@@ -75,9 +73,7 @@ var ErrNoOffsets = errors.New("no committed offsets")
 
 // SeekPlan is a resolved offset reset.
 type SeekPlan struct {
-	Moves []Move
-	// Discards names the topic whose pending dead letters the reset skips, if any.
-	Discards string
+	Moves    []Move
 	group    groupadmin.Group
 	metadata map[service.Partition]string
 }
@@ -107,7 +103,7 @@ func PlanSeek(ctx context.Context, c *service.Client, s Seek) (plan SeekPlan, er
 	if err := s.selectPartitions(ctx, c, committed); err != nil {
 		return plan, err
 	}
-	plan.Moves, plan.Discards, err = s.moves(ctx, c, committed)
+	plan.Moves, err = s.moves(ctx, c, committed)
 	plan.metadata = s.copiedMetadata(plan.Moves)
 	return plan, err
 }
@@ -162,19 +158,19 @@ func (s *Seek) selectPartitions(ctx context.Context, c *service.Client, committe
 	return nil
 }
 
-func (s *Seek) moves(ctx context.Context, c *service.Client, committed groupadmin.Positions) (moves []Move, discards string, err error) {
+func (s *Seek) moves(ctx context.Context, c *service.Client, committed groupadmin.Positions) (moves []Move, err error) {
 	q := offsets.Query{Topics: slices.Sorted(maps.Keys(s.Topics)), Only: s.Topics.has}
 	if s.To != nil {
 		q.Range.From = *s.To
 	}
 	spans, err := offsets.Resolve(ctx, c, q)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	for _, topic := range q.Topics {
 		for _, n := range s.Topics[topic] {
 			if _, ok := spans[service.Partition{Topic: topic, Number: n}]; !ok {
-				return nil, "", offsets.MissingPartition(topic, n)
+				return nil, offsets.MissingPartition(topic, n)
 			}
 		}
 	}
@@ -190,14 +186,11 @@ func (s *Seek) moves(ctx context.Context, c *service.Client, committed groupadmi
 			m.To = span.Clamp(0, s.ToOffsets[p])
 		}
 		if err := ProtectProgress("advance", s.Group, p.Topic); err != nil && m.To > max(m.From, span.Start) {
-			if !s.MayDiscard {
-				return nil, "", err
-			}
-			discards = p.Topic
+			return nil, err
 		}
 		moves = append(moves, m)
 	}
-	return moves, discards, rejectTimestamp(q.Range.From, moves)
+	return moves, rejectTimestamp(q.Range.From, moves)
 }
 
 // rejectTimestamp catches a Unix time that was given as an offset, which would skip all unread records.
