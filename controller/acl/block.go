@@ -20,6 +20,17 @@ func (b Binding) isValidBlock() bool {
 // Blocked returns the block of a principal, or nil. The binding must not be modified.
 func (s *Set) Blocked(principal string) *Binding { return radixGet(s.blocks, principal) }
 
+// BlockOn is Blocked for a caller, whose aliases count too.
+func (s *Set) BlockOn(p Principal) *Binding {
+	block := s.Blocked(p.name)
+	p.aliases.each(func(alias string) {
+		if found := radixGet(s.foldedBlocks, alias); block == nil && len(found) > 0 {
+			block = &found[0].Binding
+		}
+	})
+	return block
+}
+
 // Blocks returns all blocks, sorted by principal.
 func (s *Set) Blocks() (all []Binding) {
 	radixEach(s.blocks, func(b **Binding) { all = append(all, **b) })
@@ -32,6 +43,7 @@ func (s *Set) updateBlock(b Binding, add bool) *Set {
 	}
 	next := *s
 	next.blocks = radixWith(s.blocks, b.Principal, pointerIf(add, &b))
+	next.foldedBlocks, _ = withEntry(s.foldedBlocks, foldCase(b.Principal), b, add)
 	if next.count--; add {
 		next.count = s.count + 1
 	}

@@ -18,6 +18,7 @@ type Request struct {
 	Operation Operation
 	Resource  Resource
 	Groups    Groups
+	Aliases   Aliases
 }
 
 // Reason is the kind of rule that decided a request.
@@ -64,17 +65,20 @@ func (d Decision) Rule() string {
 // Decide decides a request. A blocked user is always denied, and any other user that SuperUsers names is allowed. A member
 // of a group that it lists is allowed unless a Deny names the user. Otherwise any matching Deny overrides every Allow.
 func (p Policy) Decide(s *Set, r Request) Decision {
-	if block := s.Blocked(r.Principal); block != nil {
+	if block := s.BlockOn(Principal{name: r.Principal, aliases: r.Aliases}); block != nil {
 		return Decision{Reason: Blocked, Binding: block}
 	}
 	if deny := p.denyOfCredentials(s, r); deny != nil {
 		return Decision{Reason: MatchingACL, Binding: deny}
 	}
-	if (Principal{r.Principal, r.Groups}).ListedIn(p.SuperUsers) {
+	if (Principal{name: r.Principal, groups: r.Groups}).ListedIn(p.SuperUsers) {
 		if deny := p.DenyByName(s, r); deny != nil {
 			return Decision{Reason: MatchingACL, Binding: deny}
 		}
 		return Decision{Allowed: true, Reason: SuperUser}
+	}
+	if deny := r.denyByAlias(s); deny != nil {
+		return Decision{Reason: MatchingACL, Binding: deny}
 	}
 	d := Decision{Allowed: p.AllowIfNoACL, Reason: NoACL}
 	s.applicable(r.Resource, func(tree *byPrincipal) {
@@ -116,7 +120,28 @@ func (p Policy) DenyByName(s *Set, r Request) (deny *Binding) {
 			}
 		})
 	})
+	if deny == nil {
+		return r.denyByAlias(s)
+	}
 	return deny
+}
+
+func (r *Request) denyByAlias(s *Set) (deny *Binding) {
+	r.Aliases.each(func(alias string) {
+		applicableIn(s.foldedDenies[r.Resource.Type], r.Resource, func(tree *byPrincipal) {
+			for _, e := range radixGet(tree, alias) {
+				if e.matches(r.Operation, r.Addr.Unmap().WithZone("")) {
+					deny = &e.Binding
+				}
+			}
+		})
+	})
+	return deny
+}
+
+func (e *entry) matches(op Operation, addr netip.Addr) bool {
+	covers := e.Operation == All || e.Operation == op || (e.Permission == Allow && e.Operation.implies(op))
+	return covers && (e.Host == Wildcard || e.hosts.Contains(addr))
 }
 
 // matching visits the bindings of a resource pattern that match the user or a group, the address and operation.
@@ -124,8 +149,7 @@ func (r *Request) matching(tree *byPrincipal, visit func(*Binding)) {
 	addr := r.Addr.Unmap().WithZone("")
 	match := func(entries []*entry) {
 		for _, e := range entries {
-			covers := e.Operation == All || e.Operation == r.Operation || e.Permission == Allow && e.Operation.implies(r.Operation)
-			if covers && (e.Host == Wildcard || e.hosts.Contains(addr)) {
+			if e.matches(r.Operation, addr) {
 				visit(&e.Binding)
 			}
 		}

@@ -10,8 +10,9 @@ import (
 // immutable and comparable. Pass it on as a whole, because a Principal that is rebuilt from its name may escape a Deny.
 // The zero value is no caller.
 type Principal struct {
-	name   string
-	groups Groups
+	name    string
+	groups  Groups
+	aliases Aliases
 }
 
 // NewPrincipal returns the principal with a name of the form User:name. It is for the code that authenticates a caller
@@ -19,7 +20,19 @@ type Principal struct {
 func NewPrincipal(name string) Principal { return Principal{name: name} }
 
 // WithGroups returns the same user as a member of exactly these groups.
-func (p Principal) WithGroups(groups Groups) Principal { return Principal{p.name, groups} }
+func (p Principal) WithGroups(groups Groups) Principal {
+	p.groups = groups
+	return p
+}
+
+// WithAliases returns the same user with the names of its account.
+func (p Principal) WithAliases(aliases Aliases) Principal {
+	p.aliases = aliases
+	return p
+}
+
+// Aliases returns the names of the user's account.
+func (p Principal) Aliases() Aliases { return p.aliases }
 
 // Groups returns the groups of the user.
 func (p Principal) Groups() Groups { return p.groups }
@@ -40,5 +53,5 @@ func (p Principal) ListedIn(names []string) bool {
 
 // Request returns the principal's attempt to perform an operation.
 func (p Principal) Request(addr netip.Addr, op Operation, resource Resource) Request {
-	return Request{Principal: p.name, Groups: p.groups, Addr: addr, Operation: op, Resource: resource}
+	return Request{Principal: p.name, Groups: p.groups, Aliases: p.aliases, Addr: addr, Operation: op, Resource: resource}
 }

@@ -10,6 +10,10 @@ type Set struct {
 	byType [TypeUser + 1]*radix[patterns]
 	blocks *radix[*Binding] // by principal
 	count  int
+
+	// For Aliases, the Denies and the blocks are also kept by their principals' foldCase.
+	foldedDenies [TypeUser + 1]*radix[patterns]
+	foldedBlocks *byPrincipal
 }
 
 // patterns holds the bindings that have one resource type and name.
@@ -37,27 +41,50 @@ func (s *Set) update(b Binding, add bool) *Set {
 	if b.Permission == Block {
 		return s.updateBlock(b, add)
 	}
-	named := radixGet(s.byType[b.Type], b.Name)
+	names, changed := withBinding(s.byType[b.Type], b.Principal, b, add)
+	if !changed {
+		return s
+	}
+
+	next := *s
+	next.byType[b.Type] = names
+	if b.Permission == Deny {
+		next.foldedDenies[b.Type], _ = withBinding(s.foldedDenies[b.Type], foldCase(b.Principal), b, add)
+	}
+	if add {
+		next.count++
+	} else {
+		next.count--
+	}
+	return &next
+}
+
+// withBinding adds or removes a binding under its resource pattern and the key of its principal.
+func withBinding(names *radix[patterns], key string, b Binding, add bool) (_ *radix[patterns], changed bool) {
+	named := radixGet(names, b.Name)
 	tree := &named.literal
 	if b.Pattern == Prefixed {
 		tree = &named.prefixed
 	}
-	entries := radixGet(*tree, b.Principal)
+
+	if *tree, changed = withEntry(*tree, key, b, add); !changed {
+		return names, false
+	}
+	return radixWith(names, b.Name, pointerIf(named != patterns{}, named)), true
+}
+
+func withEntry(tree *byPrincipal, key string, b Binding, add bool) (_ *byPrincipal, changed bool) {
+	entries := radixGet(tree, key)
 	at := slices.IndexFunc(entries, func(e *entry) bool { return e.Binding == b })
-	next := *s
 	switch {
 	case add == (at >= 0):
-		return s
+		return tree, false
 	case add:
 		entries = append(slices.Clip(entries), &entry{b, parseHost(b.Host)})
-		next.count++
 	default:
 		entries = slices.Concat(entries[:at], entries[at+1:])
-		next.count--
 	}
-	*tree = radixWith(*tree, b.Principal, pointerIf(len(entries) > 0, entries))
-	next.byType[b.Type] = radixWith(s.byType[b.Type], b.Name, pointerIf(named != patterns{}, named))
-	return &next
+	return radixWith(tree, key, pointerIf(len(entries) > 0, entries)), true
 }
 
 func pointerIf[V any](keep bool, v V) *V {
@@ -69,7 +96,10 @@ func pointerIf[V any](keep bool, v V) *V {
 
 // applicable visits the non-empty resource patterns that apply to a resource.
 func (s *Set) applicable(r Resource, visit func(*byPrincipal)) {
-	names := s.byType[r.Type]
+	applicableIn(s.byType[r.Type], r, visit)
+}
+
+func applicableIn(names *radix[patterns], r Resource, visit func(*byPrincipal)) {
 	radixDescend(names, r.Name, func(p *patterns, exact bool) {
 		if p.prefixed != nil {
 			visit(p.prefixed)

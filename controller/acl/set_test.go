@@ -88,7 +88,7 @@ func sameBindings(t *rapid.T, got, want []Binding) {
 func compareQueries(t *rapid.T, s *Set, m model) {
 	p := Policy{SuperUsers: []string{"User:root", "Group:root"}, AllowIfNoACL: pick(t, false, true)}
 	r := Request{principals.Draw(t, "principal"), netip.MustParseAddr(pick(t, covered["*"]...)), pick(t, operations...),
-		Resource{pick(t, TypeTopic, TypeGroup), names.Draw(t, "name")}, groupsOf(t, rapid.SliceOfN(groupNames, 0, 3).Draw(t, "groups")...)}
+		Resource{pick(t, TypeTopic, TypeGroup), names.Draw(t, "name")}, groupsOf(t, rapid.SliceOfN(groupNames, 0, 3).Draw(t, "groups")...), ""}
 	if d := p.Decide(s, r); d.Allowed != m.allows(p, r) || d.Binding != nil && d.Allowed != (model{*d.Binding}).allows(p, r) {
 		t.Fatalf("%+v: got %+v with %v", r, d, m)
 	}

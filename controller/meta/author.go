@@ -18,6 +18,8 @@ type Author struct {
 	Scram bool `json:"scram,omitempty" level:"6"`
 	// Groups are those of the request. They stay as they are when the user joins or leaves a group.
 	Groups acl.Groups `json:"groups,omitzero" level:"7"`
+	// Aliases are those of the request.
+	Aliases acl.Aliases `json:"aliases,omitempty" level:"13"`
 }
 
 // NewAuthor returns the author that a client's change records at the current feature level. If the client logged in as a
@@ -35,7 +37,16 @@ func (i *Image) NewAuthor(principal string, addr netip.Addr, scram bool) *Author
 func (i *Image) AuthorFor(p acl.Principal, addr netip.Addr, scram bool) *Author {
 	a := i.NewAuthor(p.String(), addr, scram)
 	a.Groups = i.Effective(p).Groups()
+	a.Aliases = i.StoredAliases(p)
 	return a
+}
+
+// StoredAliases returns the aliases of a caller that a record can hold at the current feature level.
+func (i *Image) StoredAliases(p acl.Principal) acl.Aliases {
+	if i.FeatureLevel() < feature.Level13 {
+		return ""
+	}
+	return p.Aliases()
 }
 
 // Effective returns a principal as ACLs see it at the current feature level. Below level 7 it has no groups, because
@@ -48,7 +59,9 @@ func (i *Image) Effective(p acl.Principal) acl.Principal {
 }
 
 // Identity returns the principal that AuthorFor recorded.
-func (a *Author) Identity() acl.Principal { return acl.NewPrincipal(a.Principal).WithGroups(a.Groups) }
+func (a *Author) Identity() acl.Principal {
+	return acl.NewPrincipal(a.Principal).WithGroups(a.Groups).WithAliases(a.Aliases)
+}
 
 // groupBytes is what limits charge for an author, which may be nil. Every broker keeps a copy of its groups for each job.
 func (a *Author) groupBytes() int {
@@ -104,12 +117,13 @@ func (t *Topic) HasAckedRetention() bool { return isAcked(t.Config) }
 
 // Author returns the mirror's owner.
 func (m *Mirror) Author() *Author {
-	return &Author{Principal: m.Owner, Host: m.OwnerHost, Scram: m.OwnerScram, Groups: m.OwnerGroups}
+	return &Author{Principal: m.Owner, Host: m.OwnerHost, Scram: m.OwnerScram, Groups: m.OwnerGroups, Aliases: m.OwnerAliases}
 }
 
 // SetAuthor changes the mirror's owner.
 func (m *Mirror) SetAuthor(a *Author) {
 	m.Owner, m.OwnerHost, m.OwnerScram, m.OwnerGroups = a.Principal, a.Host, a.Scram, a.Groups
+	m.OwnerAliases = a.Aliases
 }
 
 func isAcked(settings map[string]string) bool { return settings[config.RetentionPolicyKey] == "acked" }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -30,6 +31,8 @@ type DelegationToken struct {
 	IssuedMs  int64    `json:"issueTimestamp"`
 	ExpiryMs  int64    `json:"expirationTimestamp"`
 	MaxMs     int64    `json:"maxTimestamp"`
+	// RequesterAliases are those of the login that created the token.
+	RequesterAliases acl.Aliases `json:"requesterAliases,omitempty" level:"13"`
 }
 
 // CreateDelegationToken stores a token and removes expired ones. Its result is DelegationTokenChanged.
@@ -87,7 +90,7 @@ func (r removeTokenRecord) apply(i *Image) error {
 }
 
 func (e *execution) createToken(c CreateDelegationToken) (Result, error) {
-	size := len(c.Token.Owner) + len(c.Token.Requester)
+	size := len(c.Token.Owner) + len(c.Token.Requester) + len(c.Token.RequesterAliases)
 	for _, renewer := range c.Token.Renewers {
 		size += len(renewer)
 	}

@@ -33,6 +33,8 @@ type Mirror struct {
 	OwnerScram bool `json:"ownerScram,omitempty" level:"6"`
 	// OwnerGroups is Author.Groups of the owner.
 	OwnerGroups acl.Groups `json:"ownerGroups,omitzero" level:"7"`
+	// OwnerAliases is Author.Aliases of the owner.
+	OwnerAliases acl.Aliases `json:"ownerAliases,omitempty" level:"13"`
 	// Commit has the source's producer ids whose open transactions a forced promotion commits.
 	Commit []int64     `json:"commit,omitempty"`
 	Facts  MirrorFacts `json:"facts,omitzero"`

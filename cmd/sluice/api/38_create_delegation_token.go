@@ -73,6 +73,7 @@ func (b *Broker) newToken(r *Request, ownerType, ownerName string) (token meta.D
 	}
 	token = b.Authn.Tokens().New(b.nowMs(), req.MaxLifetimeMillis)
 	token.Owner, token.Requester = owner, r.Principal()
+	token.RequesterAliases = b.Controller.Image().StoredAliases(r.Info().principal())
 	for _, renewer := range req.Renewers {
 		if renewer.PrincipalType != "User" {
 			return token, kerr.InvalidPrincipalType

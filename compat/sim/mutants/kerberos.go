@@ -18,6 +18,8 @@ var kerberosMutants = []mutant{
 	unchecked("the checksum's length", "exchange", "len(proof.Cksum.Checksum) <", "TestTicketChecks"),
 	unchecked("a fast clock", "exchange", "proof.CTime.After(", "TestTicketChecks"),
 	unchecked("a slow clock", "exchange", "proof.CTime.Before(", "TestTicketChecks"),
+	unchecked("the PAC's signature", "account", "!isSigned(parsed, service)", "TestAccountNames"),
+	unchecked("a computer's name", "account", "len(client.Components) == 1", "TestAccountNames"),
 	unchecked("a replay", "replays", "seen {", "TestReplayIsRejected"),
 	unchecked("a forgotten time", "replays", "created.Unix() <= logins.forgotten", "TestFloodPermitsNoReplay"),
 	unchecked("a token's direction", "token", "sender(token[2]&1) != from", "TestChoiceChecks"),

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/kerberos"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
@@ -111,5 +112,21 @@ func (k *kerberosLogin) step(ctx context.Context, exchange *kerberos.Exchange, m
 	case unmapped != nil:
 		return Step{User: client.String(), Err: unmapped}
 	}
-	return Step{User: user, Identity: &Identity{Principal: userPrincipal(user), Mechanism: kerberos.Mechanism}}
+	principal := userPrincipal(user).WithAliases(k.aliases(user, exchange.Account()))
+	return Step{User: user, Identity: &Identity{Principal: principal, Mechanism: kerberos.Mechanism}}
+}
+
+// aliases returns the users that the rules make of an account's names. A ticket that names no account has none.
+func (k *kerberosLogin) aliases(user string, account []kerberos.Principal) acl.Aliases {
+	if len(account) == 0 {
+		return ""
+	}
+
+	principals := []string{userPrefix + user}
+	for _, name := range account {
+		if other, err := k.rules.apply(name); err == nil {
+			principals = append(principals, userPrefix+other)
+		}
+	}
+	return acl.NewAliases(principals...)
 }

@@ -172,7 +172,9 @@ func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
 		identity.Principal, identity.TokenID, identity.Expires = acl.NewPrincipal(token.Owner), token.ID, time.UnixMilli(token.ExpiryMs)
 		identity.Renewers = strings.Join(token.Renewers, "\x00")
 		if token.Requester != token.Owner {
-			identity.Requester = acl.NewPrincipal(token.Requester)
+			identity.Requester = acl.NewPrincipal(token.Requester).WithAliases(token.RequesterAliases)
+		} else {
+			identity.Principal = identity.Principal.WithAliases(token.RequesterAliases)
 		}
 		if ok && s.tokens != nil && identity.Expires.After(s.clock.Now()) {
 			c, x.busy = s.withPassword(x.connection, c, base64.StdEncoding.EncodeToString(s.tokens.HMAC(name)))

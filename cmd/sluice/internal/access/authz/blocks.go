@@ -24,9 +24,9 @@ func (a *Authorizer) blockOn(actor audit.Actor) *acl.Binding {
 		return nil
 	}
 	set := a.stored().ACLs()
-	block := set.Blocked(actor.Principal.String())
+	block := set.BlockOn(actor.Principal)
 	if block == nil && !actor.Requester.IsZero() {
-		block = set.Blocked(actor.Requester.String())
+		block = set.BlockOn(actor.Requester)
 	}
 	for rest := actor.Renewers; block == nil && rest != ""; {
 		var renewer string
@@ -43,7 +43,7 @@ func (a *Authorizer) Admit(actor audit.Actor) error {
 		return nil
 	}
 	a.audit.Blocked(actor, block.Principal)
-	if block.Principal != actor.Principal.String() {
+	if block.Principal != actor.Principal.String() && !actor.Principal.Aliases().Has(block.Principal) {
 		return fmt.Errorf("the blocked user %q created this delegation token or may renew it; create another token", block.Principal)
 	}
 	return fmt.Errorf("%q is blocked; an administrator can run sluice user unblock", block.Principal)
@@ -76,15 +76,16 @@ func (a *Authorizer) CheckNew(img *meta.Image, by acl.Principal, bindings ...acl
 // the nodes stay connected.
 func (a *Authorizer) checkBlock(img *meta.Image, by acl.Principal, b acl.Binding) error {
 	policy, _ := a.current()
+	affected := acl.NewAliases(b.Principal).Has // A block of Admin reaches the account admin of Active Directory.
 	superUserOn := func(n *meta.Node) bool {
-		return n.Authorizer != nil && slices.Contains(n.Authorizer.SuperUsers, b.Principal)
+		return n.Authorizer != nil && slices.ContainsFunc(n.Authorizer.SuperUsers, affected)
 	}
-	superUser := slices.Contains(policy.SuperUsers, b.Principal) || slices.ContainsFunc(img.Nodes(), superUserOn)
+	superUser := slices.ContainsFunc(policy.SuperUsers, affected) || slices.ContainsFunc(img.Nodes(), superUserOn)
 
 	switch {
 	case img.FeatureLevel() < feature.Level9:
 		return img.FeatureLevel().Require(feature.Level9, "Blocking a user")
-	case b.Principal == by.String():
+	case b.Principal == by.String() || by.Aliases().Has(b.Principal):
 		return kafkaproto.Faultf(kerr.PolicyViolation, "%q cannot block itself, because it may be the last administrator; "+
 			"use another administrator's login", b.Principal)
 	case a != nil && a.peers != nil && slices.Contains(a.peers(), b.Principal):
@@ -129,7 +130,8 @@ func Creating(by string, bindings []acl.Binding) meta.CreateACLs {
 // TokensKnownTo describes the unexpired delegation tokens that a block of a principal stops.
 func TokensKnownTo(img *meta.Image, principal string, nowMs int64) (all []string) {
 	for t := range img.DelegationTokens() {
-		if t.ExpiryMs >= nowMs && (t.Owner == principal || t.Requester == principal || slices.Contains(t.Renewers, principal)) {
+		if t.ExpiryMs >= nowMs && (t.Owner == principal || t.Requester == principal || slices.Contains(t.Renewers, principal) ||
+			t.RequesterAliases.Has(principal)) {
 			all = append(all, fmt.Sprintf("delegation token %s of %q", t.ID, t.Owner))
 		}
 	}

@@ -65,33 +65,34 @@ func (a *Acceptor) keys() ([]key, error) {
 	return a.lastRead.Load().keysOf(a.service)
 }
 
-// open decrypts a ticket, which proves that the KDC has issued it for this service.
-func (a *Acceptor) open(encoded []byte) (ticketBody, error) {
+// open decrypts a ticket, which proves that the KDC has issued it for this service. It also returns the key.
+func (a *Acceptor) open(encoded []byte) (ticketBody, key, error) {
 	sealed, err := decode[sealedTicket](encoded, tagTicket)
 	if err != nil || len(sealed.Service.Bytes) > maxServiceBytes {
-		return ticketBody{}, errMalformed
+		return ticketBody{}, key{}, errMalformed
 	}
 	name, err := decode[types.PrincipalName](sealed.Service.Bytes, untagged)
 	if err != nil {
-		return ticketBody{}, err
+		return ticketBody{}, key{}, err
 	}
 
 	if service := principalOf(name, sealed.Realm); !service.equalFold(a.service) {
-		return ticketBody{}, fmt.Errorf("the ticket is for another service, %.200q; this listener is %q", service, a.service)
+		return ticketBody{}, key{}, fmt.Errorf("the ticket is for another service, %.200q; this listener is %q", service, a.service)
 	}
 	if err := checkType(sealed.Body.EType); err != nil {
-		return ticketBody{}, fmt.Errorf("ticket: %w", err)
+		return ticketBody{}, key{}, fmt.Errorf("ticket: %w", err)
 	}
 
 	keys, err := a.keys()
 	if err != nil {
-		return ticketBody{}, err
+		return ticketBody{}, key{}, err
 	}
-	plain, ok := decryptWithAny(keys, sealed.Body, keyusage.KDC_REP_TICKET)
+	plain, used, ok := decryptWithAny(keys, sealed.Body, keyusage.KDC_REP_TICKET)
 	if !ok {
-		return ticketBody{}, explainKeys(keys, sealed.Body)
+		return ticketBody{}, key{}, explainKeys(keys, sealed.Body)
 	}
-	return decode[ticketBody](plain, tagTicketBody)
+	body, err := decode[ticketBody](plain, tagTicketBody)
+	return body, used, err
 }
 
 // explainKeys says why none of the keys decrypts a ticket.

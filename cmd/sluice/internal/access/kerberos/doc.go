@@ -7,11 +7,11 @@
 //	                                   ◄  signed offer: no security layer
 //	signed choice                      ►
 //
-// No other package of the binary imports gokrb5. It supplies ASN.1, the keytab format and the ciphers, and makes no decision.
+// No other package of the binary imports gokrb5. It supplies ASN.1, the keytab and PAC formats and the ciphers, and makes no decision.
 //
 // Invariants:
 //
-//	K1  A client's name comes from the encrypted part of its ticket.
+//	K1  A client's name comes from the encrypted part of its ticket, and its account's names from a PAC that the service's key has signed.
 //	K2  An authenticator is accepted at most once by the exchanges that share a Replays.
 //	K3  No error contains a key. The library's errors and panics can, so they are never passed on.
 //	K4  A panic of the library fails one login.

@@ -25,6 +25,7 @@ type Exchange struct {
 
 	state    exchangeState
 	client   Principal
+	account  []Principal
 	key      key // of the wrap tokens
 	sequence uint32
 }
@@ -36,6 +37,9 @@ func (a *Acceptor) Start(replays *Replays) *Exchange { return &Exchange{acceptor
 func (x *Exchange) Client() (owner Principal, known bool) {
 	return x.client, len(x.client.Components) > 0
 }
+
+// Account returns the names of the client's account in the ticket's PAC. It is empty for a ticket without them.
+func (x *Exchange) Account() []Principal { return x.account }
 
 // Step handles the client's next message. An error ends the login, and is meant for the operator.
 func (x *Exchange) Step(message []byte, now time.Time) (challenge []byte, done bool, err error) {
@@ -66,7 +70,7 @@ func (x *Exchange) accept(token []byte, now time.Time) ([]byte, error) {
 		return nil, errMalformed
 	}
 
-	ticket, err := x.acceptor.open(request.Ticket.Bytes)
+	ticket, serviceKey, err := x.acceptor.open(request.Ticket.Bytes)
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +85,9 @@ func (x *Exchange) accept(token []byte, now time.Time) ([]byte, error) {
 
 	proof, err := x.authenticate(session, request.Authenticator.Cipher, now)
 	if err != nil {
+		return nil, err
+	}
+	if x.account, err = ticket.accountNames(serviceKey); err != nil {
 		return nil, err
 	}
 	x.sequence = uint32(proof.SeqNumber)

@@ -172,7 +172,7 @@ func (c *kdcClient) request(ctx context.Context, request kdcRequest, keys []key,
 		return ticket{}, err
 	}
 
-	plain, ok := decryptWithAny(keys, reply.Body, usage)
+	plain, _, ok := decryptWithAny(keys, reply.Body, usage)
 	if !ok {
 		return ticket{}, errors.New("no key decrypts the KDC's response: the keytab may be out of date")
 	}

@@ -80,7 +80,7 @@ func (k key) sign(data []byte, usage uint32) []byte {
 }
 
 // decryptWithAny tries the keys of the message's version and then the others, because a keytab's versions can be wrong.
-func decryptWithAny(keys []key, message types.EncryptedData, usage uint32) (plain []byte, ok bool) {
+func decryptWithAny(keys []key, message types.EncryptedData, usage uint32) (plain []byte, used key, ok bool) {
 	var named, others []key
 	for _, k := range keys {
 		switch {
@@ -95,8 +95,8 @@ func decryptWithAny(keys []key, message types.EncryptedData, usage uint32) (plai
 	candidates := append(named, others...)
 	for _, k := range candidates[:min(len(candidates), maxKeyAttempts)] {
 		if plain, ok := k.decrypt(message.Cipher, usage); ok {
-			return plain, true
+			return plain, k, true
 		}
 	}
-	return nil, false
+	return nil, key{}, false
 }

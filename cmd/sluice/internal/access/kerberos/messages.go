@@ -11,7 +11,7 @@ import (
 )
 
 // The messages of RFC 4120, section 5, without the trailing fields that nothing here reads. The library's own
-// declarations would link its PAC decoder, and let a client fill in the decrypted part of a ticket.
+// declarations would let a client fill in the decrypted part of a ticket.
 
 const protocolVersion = 5
 
@@ -56,6 +56,10 @@ type ticketBody struct {
 	Issued    time.Time           `asn1:"generalized,explicit,tag:5"`
 	Start     time.Time           `asn1:"generalized,explicit,optional,tag:6"`
 	End       time.Time           `asn1:"generalized,explicit,tag:7"`
+
+	RenewUntil    time.Time               `asn1:"generalized,explicit,optional,tag:8"`
+	Addresses     types.HostAddresses     `asn1:"explicit,optional,tag:9"`
+	Authorization types.AuthorizationData `asn1:"explicit,optional,tag:10"`
 }
 
 type transited struct {

@@ -199,7 +199,7 @@ func (s *Service) require(m *meta.Mirror, op acl.Operation, resource acl.Resourc
 }
 
 func (s *Service) ownerRevoked(m *meta.Mirror) error {
-	if s.o.Controller.Image().ACLs().Blocked(m.Owner) != nil {
+	if s.o.Controller.Image().ACLs().BlockOn(m.Author().Identity()) != nil {
 		return stopf("the mirror's owner %s is blocked; %s", m.Owner, authz.Remedy)
 	}
 	return stopf("the mirror's owner %s is a deleted user; %s", m.Owner, authz.Remedy)
