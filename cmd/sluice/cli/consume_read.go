@@ -164,7 +164,7 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 			return e.ctx.Err()
 		}
 		n, err := r.take(c, p, got)
-		if err := errors.Join(err, r.flush(c, p)); err != nil {
+		if err := errors.Join(err, r.flush(c, p), c.dialer.login.checkTicket(e.timeout)); err != nil {
 			return err
 		}
 		if n > 0 {

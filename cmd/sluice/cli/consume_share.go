@@ -151,7 +151,7 @@ func (r *shareReader) poll(c *client) error {
 		ctx, cancel := context.WithTimeout(r.e.ctx, sharePollWait)
 		got := c.PollRecords(ctx, int(min(r.left, maxShareRecords)))
 		cancel()
-		if err := cmp.Or(r.deliver(c, got), r.e.ctx.Err(), failures.check(got)); err != nil {
+		if err := cmp.Or(r.deliver(c, got), r.e.ctx.Err(), failures.check(got), c.dialer.login.checkTicket(r.e.timeout)); err != nil {
 			return err
 		}
 		if r.left > 0 && unheard(r.e.stdout) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -182,6 +183,9 @@ func (e *env) logIn(ctx context.Context, opts []kgo.Opt, mechanisms []sasl.Mecha
 			return nil, usagef("%w", err)
 		}
 		err = cl.Ping(ctx)
+		if tickets, ok := mechanism.(*kerberos.Client); ok && err != nil {
+			err = cmp.Or(tickets.Waiting(), err)
+		}
 		cl.Close()
 		switch {
 		case errors.Is(err, kerr.IllegalSaslState):
@@ -210,6 +214,30 @@ func (e *env) logIn(ctx context.Context, opts []kgo.Opt, mechanisms []sasl.Mecha
 type loginDetector struct {
 	served      atomic.Bool
 	disconnects atomic.Int64
+	noTicket    atomic.Pointer[ticketFailure] // nil after a connection has logged in
+}
+
+type ticketFailure struct {
+	since time.Time
+	err   error
+}
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (d *loginDetector) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	switch {
+	case err == nil:
+		d.noTicket.Store(nil)
+	case errors.Is(err, kerberos.ErrNoTicket):
+		d.noTicket.CompareAndSwap(nil, &ticketFailure{since: time.Now(), err: err})
+	}
+}
+
+// checkTicket fails once the client has had no Kerberos ticket for the timeout. A consumer's polls do not report that.
+func (d *loginDetector) checkTicket(timeout time.Duration) error {
+	if failure := d.noTicket.Load(); failure != nil && time.Since(failure.since) >= timeout {
+		return failf(exitDenied, "%v", failure.err)
+	}
+	return nil
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead.

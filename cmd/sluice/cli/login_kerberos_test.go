@@ -86,3 +86,22 @@ func TestKerberosLogins(t *testing.T) {
 		f.expectExit(0, "needs key version 2", "", "SLUICE_PASSWORD=secret cluster clients GSSAPI --user admin -o json")
 	})
 }
+
+func TestConsumeFailsWithoutTicket(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		krb5 := secretFile(t, "[libdefaults]", "default_realm = A.TEST")
+		keytab := kerberostest.File(t, kerberostest.Keytab(kerberostest.KeyOf("kafka/localhost@A.TEST", 1)))
+		f := startWithSASL(t, t.TempDir(), "sasl.enabled.mechanisms=GSSAPI,SCRAM-SHA-512", "sluice.kerberos.config.file="+krb5,
+			"listeners=SASL_PLAINTEXT://:0", "connections.max.reauth.ms=2000",
+			fmt.Sprintf("listener.name.sasl_plaintext.gssapi.sasl.jaas.config=%s required keyTab=%q principal=\"kafka/localhost\";",
+				authn.KerberosModule, keytab))
+
+		ticket := kerberostest.NewAttempt("alice@A.TEST", kerberostest.KeyOf("kafka/localhost@A.TEST", 1), time.Now())
+		ticket.Ticket.EndTime = time.Now().Add(5 * time.Second)
+		f.env = append(f.env, "SLUICE_BOOTSTRAP_SERVER=localhost"+f.addr[strings.LastIndexByte(f.addr, ':'):], "KRB5_CONFIG="+krb5,
+			"KRB5CCNAME="+kerberostest.File(t, ticket.TicketFile()), "SLUICE_SASL_MECHANISM=GSSAPI")
+
+		f.expectExit(0, "created", "", "topic create orders -p 1")
+		f.expectExit(exitDenied, "kinit", "", "consume orders --timeout 2s")
+	})
+}

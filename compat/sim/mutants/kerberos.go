@@ -3,14 +3,13 @@ package main
 // kerberosMutants each turn off one check of a Kerberos login.
 var kerberosMutants = []mutant{
 	unchecked("the protocol version", "exchange", "request.Version != protocolVersion", "TestTicketChecks"),
-	unchecked("the service", "acceptor", "!service.equalFold(a.service)", "TestTicketChecks"),
 	unchecked("the service's length", "acceptor", "len(sealed.Service.Bytes) >", "TestTicketChecks"),
 	unchecked("the encryption type", "key", "keyTypes[id].size == 0", "TestTicketChecks"),
 	unchecked("a key's length", "key", "len(raw.KeyValue) != keyTypes[raw.KeyType].size", "TestTicketChecks"),
 	unchecked("a ciphertext's length", "key", "len(sealed) <=", "TestTicketChecks"),
 	unchecked("the invalid flag", "acceptor", "t.Flags.At(flagInvalid) == 1", "TestTicketChecks"),
 	unchecked("the anonymous flag", "acceptor", "t.Flags.At(flagAnonymous) == 1", "TestTicketChecks"),
-	unchecked("the path of realms", "acceptor", "len(t.Transited.Realms) > 0", "TestTicketChecks"),
+	unchecked("the path of realms", "transit", "!permitted", "TestUncheckedPaths"),
 	unchecked("the ticket's start", "acceptor", "start.After(", "TestTicketChecks"),
 	unchecked("the ticket's end", "acceptor", "t.End.Before(", "TestTicketChecks"),
 	unchecked("the claimed name", "exchange", "!claimed.equal(x.client)", "TestTicketChecks"),

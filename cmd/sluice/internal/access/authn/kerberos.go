@@ -50,7 +50,7 @@ func (l *loader) kerberos(settings scope, entries []JAASEntry) (*kerberosLogin, 
 		return nil, fmt.Errorf("the principal %q has no realm, and krb5.conf has no default_realm", options["principal"])
 	}
 	if name := cmp.Or(settings.get(serviceNameKey), options["serviceName"]); name != "" && name != principal.Components[0] {
-		l.warn(settings, serviceNameKey, fmt.Sprintf("the Kerberos service name is %q, but only tickets for %q are accepted", name, principal))
+		l.warn(settings, serviceNameKey, fmt.Sprintf("the Kerberos service name is %q, but only tickets for the keys of %q are accepted", name, principal))
 	}
 
 	settings.mechanism = "" // Kafka reads the rules of a listener, not of a mechanism.
@@ -62,7 +62,7 @@ func (l *loader) kerberos(settings scope, entries []JAASEntry) (*kerberosLogin, 
 		l.warn(settings, kerberosRulesKey, kerberosRulesKey+": "+flaw)
 	}
 
-	acceptor, err := kerberos.NewAcceptor(principal, options["keyTab"], l.logger)
+	acceptor, err := kerberos.NewAcceptor(principal, options["keyTab"], krb5, l.logger)
 	login := &kerberosLogin{service: l.service, acceptor: acceptor, rules: rules}
 	if len(principal.Components) == 2 {
 		login.host = principal.Components[1]

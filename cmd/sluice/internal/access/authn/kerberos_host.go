@@ -40,9 +40,9 @@ func (l *loader) chooseKerberosHost(settings scope, listener config.Listener, br
 		}
 	}
 
-	if !strings.EqualFold(host, ofPrincipal) {
+	if ofPrincipal != "" && !strings.EqualFold(host, ofPrincipal) { // An account in Active Directory can have any host's name.
 		l.warn(settings, "advertised.listeners", fmt.Sprintf("the advertised host is %q, but the Kerberos principal's is %q; "+
-			"clients that do not resolve one to the other cannot log in", host, ofPrincipal))
+			"unless both names have the same keys, clients that do not resolve one to the other cannot log in", host, ofPrincipal))
 	}
 }
 

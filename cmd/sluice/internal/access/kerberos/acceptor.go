@@ -29,6 +29,7 @@ const (
 type Acceptor struct {
 	service Principal
 	keytab  string
+	paths   map[path][]string
 	logger  *slog.Logger
 
 	lastRead   atomic.Pointer[keyTable]
@@ -36,7 +37,7 @@ type Acceptor struct {
 }
 
 // NewAcceptor fails unless the keytab has a key of the service. Only logins use the logger.
-func NewAcceptor(service Principal, keytab string, logger *slog.Logger) (*Acceptor, error) {
+func NewAcceptor(service Principal, keytab string, config Config, logger *slog.Logger) (*Acceptor, error) {
 	table, err := readKeytab(keytab)
 	if err != nil {
 		return nil, err
@@ -45,7 +46,7 @@ func NewAcceptor(service Principal, keytab string, logger *slog.Logger) (*Accept
 		return nil, fmt.Errorf("%s: %w", keytab, err)
 	}
 
-	a := &Acceptor{service: service, keytab: keytab, logger: logger}
+	a := &Acceptor{service: service, keytab: keytab, paths: config.paths, logger: logger}
 	a.lastRead.Store(&table)
 	return a, nil
 }
@@ -66,6 +67,7 @@ func (a *Acceptor) keys() ([]key, error) {
 }
 
 // open decrypts a ticket, which proves that the KDC has issued it for this service. It also returns the key.
+// The service's name is not encrypted, and only explains a failure: all names of an account in Active Directory share its keys.
 func (a *Acceptor) open(encoded []byte) (ticketBody, key, error) {
 	sealed, err := decode[sealedTicket](encoded, tagTicket)
 	if err != nil || len(sealed.Service.Bytes) > maxServiceBytes {
@@ -76,9 +78,6 @@ func (a *Acceptor) open(encoded []byte) (ticketBody, key, error) {
 		return ticketBody{}, key{}, err
 	}
 
-	if service := principalOf(name, sealed.Realm); !service.equalFold(a.service) {
-		return ticketBody{}, key{}, fmt.Errorf("the ticket is for another service, %.200q; this listener is %q", service, a.service)
-	}
 	if err := checkType(sealed.Body.EType); err != nil {
 		return ticketBody{}, key{}, fmt.Errorf("ticket: %w", err)
 	}
@@ -88,6 +87,9 @@ func (a *Acceptor) open(encoded []byte) (ticketBody, key, error) {
 		return ticketBody{}, key{}, err
 	}
 	plain, used, ok := decryptWithAny(keys, sealed.Body, keyusage.KDC_REP_TICKET)
+	if service := principalOf(name, sealed.Realm); !ok && !service.equalFold(a.service) {
+		return ticketBody{}, key{}, fmt.Errorf("the ticket is for another service, %.200q, and no key of %q decrypts it", service, a.service)
+	}
 	if !ok {
 		return ticketBody{}, key{}, explainKeys(keys, sealed.Body)
 	}
@@ -125,8 +127,6 @@ func (t ticketBody) check(now time.Time) error {
 		return errors.New("the ticket is postdated, and the KDC has not validated it")
 	case t.Flags.At(flagAnonymous) == 1:
 		return errors.New("the ticket is anonymous")
-	case len(t.Transited.Realms) > 0 && t.Flags.At(flagTransitChecked) == 0:
-		return errors.New("the ticket has passed through realms that the KDC has not checked")
 	case start.After(now.Add(maxSkew)):
 		return fmt.Errorf("the ticket is not valid before %s: check the clocks", start.UTC().Format(time.RFC3339))
 	case t.End.Before(now.Add(-maxSkew)):

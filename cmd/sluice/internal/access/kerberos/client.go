@@ -74,6 +74,14 @@ func (c *Client) Authenticate(ctx context.Context, address string) (_ sasl.Sessi
 	return session, frame(requestPrefix, t.present(proof, keyusage.AP_REQ_AUTHENTICATOR, c.kdc.clock.Now())), nil
 }
 
+// Waiting returns an error that names the KDCs while the client waits for one. It explains a caller's timeout.
+func (c *Client) Waiting() error {
+	if addresses := c.kdc.awaited.Load(); addresses != nil {
+		return fmt.Errorf("%w: no response from the KDC at %.500s; check krb5.conf, or increase --timeout", ErrNoTicket, *addresses)
+	}
+	return nil
+}
+
 func (c *Client) ticketFor(ctx context.Context, host string) (ticket, error) {
 	now := c.kdc.clock.Now()
 	c.mu.Lock()

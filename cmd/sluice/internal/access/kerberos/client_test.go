@@ -115,6 +115,35 @@ func TestClientFailures(t *testing.T) {
 	})
 }
 
+func TestClientNamesSilentKDC(t *testing.T) {
+	withSite(t, func(s *site) {
+		c := s.client()
+		var login sync.WaitGroup
+		login.Go(func() { wantError(s, s.logIn(c, brokerKey), "") })
+		time.Sleep(kdcTimeout / 2)
+		wantError(s, c.Waiting(), "127.0.0.1:750")
+
+		login.Wait()
+		check(s, c.Waiting())
+	})
+}
+
+func TestClientFindsRealmOfService(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.kdc.ServiceRealm.Store(new("B.TEST"))
+		s.login.Principal = alice
+		s.login.Config.realms = nil
+		check(s, s.logIn(s.client(), kerberostest.KeyOf("kafka/broker.b.test@B.TEST", 1)))
+
+		elsewhere := kerberostest.KeyOf("kafka/broker.example@B.TEST", 1)
+		if s.logIn(s.client(), elsewhere) == nil {
+			s.Error("the client has found a realm that nothing names")
+		}
+		s.login.Config.DefaultRealm = "B.TEST"
+		check(s, s.logIn(s.client(), elsewhere))
+	})
+}
+
 func TestWrongKeyIsNotRepeated(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.login.Keytab = kerberostest.File(s, kerberostest.Keytab(kerberostest.KeyOf(alice, 0)))

@@ -25,12 +25,13 @@ type Config struct {
 	dnsLookup  string              // dns_lookup_kdc
 	kdcs       map[string][]string // by realm
 	realms     map[string]string   // by host or domain
+	paths      map[path][]string   // the realms between two others
 }
 
 // ReadConfig reads files and those that they include. The first value of a setting wins. Without files it reads
 // /etc/krb5.conf, if that exists.
 func ReadConfig(files ...string) (Config, error) {
-	r := configReader{Config: Config{kdcs: map[string][]string{}, realms: map[string]string{}}}
+	r := configReader{Config: Config{kdcs: map[string][]string{}, realms: map[string]string{}, paths: map[path][]string{}}}
 	if _, err := os.Stat(defaultConfigFile); len(files) == 0 && !errors.Is(err, fs.ErrNotExist) {
 		files = []string{defaultConfigFile}
 	}
@@ -97,6 +98,9 @@ func (r *configReader) apply(file string, rel relation) error {
 		r.dnsLookup = cmp.Or(r.dnsLookup, strings.ToLower(rel.value))
 	case "realms/" + rel.group + "/kdc":
 		r.kdcs[rel.group] = append(r.kdcs[rel.group], strings.Fields(rel.value)...)
+	case "capaths/" + rel.group + "/" + rel.name:
+		ends := pathOf(rel.group, rel.name)
+		r.paths[ends] = append(r.paths[ends], strings.Fields(rel.value)...)
 	case "domain_realm//" + rel.name:
 		r.realms[rel.name] = cmp.Or(r.realms[rel.name], rel.value)
 	}

@@ -78,6 +78,9 @@ func (x *Exchange) accept(token []byte, now time.Time) ([]byte, error) {
 	if err := ticket.check(now); err != nil {
 		return nil, err
 	}
+	if err := x.acceptor.checkPath(ticket); err != nil {
+		return nil, err
+	}
 	session, err := newKey(ticket.Key)
 	if err != nil {
 		return nil, fmt.Errorf("session key: %w", err)

@@ -50,7 +50,7 @@ func wantError(t testing.TB, err error, text string) {
 // newAcceptor serves the principal of the first key.
 func newAcceptor(t testing.TB, keys ...kerberostest.Key) *Acceptor {
 	keytab := kerberostest.File(t, kerberostest.Keytab(keys...))
-	a, err := NewAcceptor(ParsePrincipal(keys[0].Principal, ""), keytab, slog.New(slog.DiscardHandler))
+	a, err := NewAcceptor(ParsePrincipal(keys[0].Principal, ""), keytab, Config{}, slog.New(slog.DiscardHandler))
 	check(t, err)
 	return a
 }
@@ -130,25 +130,28 @@ func TestTicketChecks(t *testing.T) {
 		change func(*attempt)
 		want   string
 	}{
-		"service":           {issuedFor(web), `another service, "HTTP/`},
-		"service realm":     {func(a *attempt) { a.Service.Principal += "2" }, "another service"},
-		"service case":      {func(a *attempt) { a.Service.Principal = strings.ToUpper(broker) }, ""},
-		"relabelled":        {func(a *attempt) { a.TicketKey = web.Value() }, "does not decrypt"},
-		"empty service":     {edited(func(r *messages.APReq) { r.Ticket.SName.NameString = nil }), "another service"},
-		"long service":      {edited(func(r *messages.APReq) { r.Ticket.SName.NameString = make([]string, 600) }), "malformed"},
-		"protocol":          {edited(func(r *messages.APReq) { r.PVNO = 4 }), "malformed"},
-		"short ticket":      {edited(func(r *messages.APReq) { r.Ticket.EncPart.Cipher = []byte{1, 2, 3} }), "does not decrypt"},
-		"changed ticket":    {edited(func(r *messages.APReq) { r.Ticket.EncPart.Cipher[0]++ }), "does not decrypt"},
-		"newer key":         {issuedFor(kerberostest.KeyOf(broker, 2)), "needs key version 2, but the keytab has [1]"},
-		"misnumbered key":   {func(a *attempt) { a.Service.Version = 7 }, ""},
-		"missing type":      {issuedFor(aes128), "encryption type, aes128-cts-hmac-sha1-96"},
-		"weak ticket":       {issuedFor(rc4), "ticket: the encryption type rc4-hmac"},
-		"weak session key":  {func(a *attempt) { a.Ticket.Key, a.ProofKey = rc4.Value(), rc4.Value() }, "session key: the encryption type rc4"},
-		"weak subkey":       {func(a *attempt) { a.Proof.SubKey = rc4.Value() }, "subkey: the encryption type rc4"},
-		"short subkey":      {func(a *attempt) { a.Proof.SubKey = types.EncryptionKey{KeyType: 20, KeyValue: []byte{1}} }, "subkey: malformed"},
-		"invalid":           {func(a *attempt) { types.SetFlag(&a.Ticket.Flags, flags.Invalid) }, "not validated"},
-		"anonymous":         {func(a *attempt) { a.Ticket.Flags.Bytes[2] = 0x80 }, "anonymous"},
-		"unchecked transit": {func(a *attempt) { a.Ticket.Transited.Contents = []byte("B.TEST") }, "has not checked"},
+		"service":          {issuedFor(web), `another service, "HTTP/`},
+		"service realm":    {issuedFor(kerberostest.KeyOf(broker+"2", 1)), "another service"},
+		"same account":     {func(a *attempt) { a.Service.Principal = "kafka/bootstrap.a.test@A.TEST" }, ""},
+		"service case":     {func(a *attempt) { a.Service.Principal = strings.ToUpper(broker) }, ""},
+		"relabelled":       {func(a *attempt) { a.TicketKey = web.Value() }, "does not decrypt"},
+		"empty service":    {edited(func(r *messages.APReq) { r.Ticket.SName.NameString = nil }), ""},
+		"long service":     {edited(func(r *messages.APReq) { r.Ticket.SName.NameString = make([]string, 600) }), "malformed"},
+		"protocol":         {edited(func(r *messages.APReq) { r.PVNO = 4 }), "malformed"},
+		"short ticket":     {edited(func(r *messages.APReq) { r.Ticket.EncPart.Cipher = []byte{1, 2, 3} }), "does not decrypt"},
+		"changed ticket":   {edited(func(r *messages.APReq) { r.Ticket.EncPart.Cipher[0]++ }), "does not decrypt"},
+		"newer key":        {issuedFor(kerberostest.KeyOf(broker, 2)), "needs key version 2, but the keytab has [1]"},
+		"misnumbered key":  {func(a *attempt) { a.Service.Version = 7 }, ""},
+		"missing type":     {issuedFor(aes128), "encryption type, aes128-cts-hmac-sha1-96"},
+		"weak ticket":      {issuedFor(rc4), "ticket: the encryption type rc4-hmac"},
+		"weak session key": {func(a *attempt) { a.Ticket.Key, a.ProofKey = rc4.Value(), rc4.Value() }, "session key: the encryption type rc4"},
+		"weak subkey":      {func(a *attempt) { a.Proof.SubKey = rc4.Value() }, "subkey: the encryption type rc4"},
+		"short subkey":     {func(a *attempt) { a.Proof.SubKey = types.EncryptionKey{KeyType: 20, KeyValue: []byte{1}} }, "subkey: malformed"},
+		"invalid":          {func(a *attempt) { types.SetFlag(&a.Ticket.Flags, flags.Invalid) }, "not validated"},
+		"anonymous":        {func(a *attempt) { a.Ticket.Flags.Bytes[2] = 0x80 }, "anonymous"},
+		"unchecked transit": {func(a *attempt) {
+			a.Ticket.Transited = messages.TransitedEncoding{TRType: 1, Contents: []byte("B.TEST")}
+		}, "has not checked"},
 		"checked transit": {func(a *attempt) {
 			a.Ticket.Transited.Contents = []byte("B.TEST")
 			types.SetFlag(&a.Ticket.Flags, flags.TransitedPolicyChecked)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -62,6 +63,7 @@ type kdcClient struct {
 	clock   clock.Clock
 
 	responded atomic.Pointer[string] // the address of the KDC that responded last
+	awaited   atomic.Pointer[string] // the addresses that the request in progress has tried
 	guard     keyGuard
 }
 
@@ -69,7 +71,8 @@ func newKDCClient(config Config, n network.Network, c clock.Clock) *kdcClient {
 	return &kdcClient{config: config, network: n, clock: c, guard: keyGuard{turn: make(chan struct{}, 1)}}
 }
 
-// serviceTicket follows [domain_realm] and the referrals of the KDCs to the service's realm.
+// serviceTicket asks the realm that [domain_realm] names, or else the client's. If that does not know the service, it tries the
+// default realm, as Java does, and the host's domain, as MIT Kerberos does.
 func (c *kdcClient) serviceTicket(ctx context.Context, own credentials, service, host string) (ticket, error) {
 	name := []string{service, host}
 	for _, t := range slices.Backward(own.tickets) {
@@ -78,11 +81,31 @@ func (c *kdcClient) serviceTicket(ctx context.Context, own credentials, service,
 		}
 	}
 
-	t, err := c.grantingTicket(ctx, own)
+	granting, err := c.grantingTicket(ctx, own)
 	if err != nil {
-		return t, err
+		return granting, err
 	}
 	target := c.config.realmOf(host)
+	t, err := c.follow(ctx, granting, name, target)
+	rejection, rejected := errors.AsType[kdcError](err)
+	if target != "" || !rejected || rejection.Code != errorcode.KDC_ERR_S_PRINCIPAL_UNKNOWN {
+		return t, err
+	}
+
+	_, domain, _ := strings.Cut(host, ".")
+	for _, realm := range slices.Compact([]string{c.config.DefaultRealm, strings.ToUpper(domain)}) {
+		if realm == "" || realm == own.owner.Realm {
+			continue
+		}
+		if guessed, err := c.follow(ctx, granting, name, realm); err == nil {
+			return guessed, nil
+		}
+	}
+	return t, err
+}
+
+// follow goes to the target realm, if there is one, and then follows the referrals of the KDCs.
+func (c *kdcClient) follow(ctx context.Context, t ticket, name []string, target string) (_ ticket, err error) {
 	for range maxRealms {
 		wanted := Principal{Components: name, Realm: t.service.grantsFor()}
 		if target == wanted.Realm {
@@ -198,7 +221,8 @@ func (c *kdcClient) request(ctx context.Context, request kdcRequest, keys []key,
 func (e kdcError) Error() string {
 	switch e.Code {
 	case errorcode.KDC_ERR_S_PRINCIPAL_UNKNOWN:
-		return fmt.Sprintf("the KDC does not know %.200q: check sasl.kerberos.service.name, and use the host name of the broker's principal",
+		return fmt.Sprintf("the KDC does not know %.200q: check sasl.kerberos.service.name, use the host name of the broker's principal, "+
+			"and name its realm under [domain_realm] in krb5.conf",
 			principalOf(e.Service, e.Realm))
 	case errorcode.KDC_ERR_PREAUTH_FAILED:
 		return "the KDC rejected the key: the keytab may be out of date"

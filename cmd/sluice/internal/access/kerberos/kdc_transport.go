@@ -31,13 +31,21 @@ func (c *kdcClient) send(ctx context.Context, realm string, request []byte) (res
 		addresses = slices.Concat(addresses[first:], addresses[:first])
 	}
 
+	var tried []string
+	defer c.awaited.Store(nil)
 	for _, address := range addresses {
+		tried = append(tried, address)
+		c.awaited.Store(new(strings.Join(tried, ", ")))
+
 		if response, err = c.roundTrip(ctx, address, request); err == nil {
 			c.responded.Store(&address)
 			return response, nil
 		}
+		if ctx.Err() != nil {
+			break
+		}
 	}
-	return nil, fmt.Errorf("no KDC of the realm %.100q responds over TCP: %w", realm, err)
+	return nil, fmt.Errorf("no KDC of the realm %.100q responds over TCP (tried %.500s): %w", realm, strings.Join(tried, ", "), err)
 }
 
 func (c *kdcClient) addresses(ctx context.Context, realm string) (addresses []string) {

@@ -22,6 +22,8 @@ type KDC struct {
 	Rotations  atomic.Int32 // of the services' keys
 	Requests   atomic.Int32
 	WrongNonce atomic.Bool
+	// ServiceRealm, if set, is the only realm that has the service.
+	ServiceRealm atomic.Pointer[string]
 
 	clock clock.Clock
 }
@@ -106,6 +108,10 @@ func (k *KDC) grant(r messages.KDCReqFields) []byte {
 		return reject(r, errorcode.KRB_AP_ERR_BADMATCH)
 	}
 	if service := r.ReqBody.SName.NameString[0]; service != "kafka" && service != "krbtgt" {
+		return reject(r, errorcode.KDC_ERR_S_PRINCIPAL_UNKNOWN)
+	}
+
+	if only := k.ServiceRealm.Load(); only != nil && r.ReqBody.SName.NameString[0] == "kafka" && r.ReqBody.Realm != *only {
 		return reject(r, errorcode.KDC_ERR_S_PRINCIPAL_UNKNOWN)
 	}
 
