@@ -27,6 +27,7 @@
 //	    assignment.
 //	C7  A request that is rejected for its member ID, instance ID, generation or epoch changes no response,
 //	    record or deadline of the group's members.
+//	C8  A partition that was added to a topic that a group reads has offset 0 until the group commits another (added.go).
 //
 // Goroutines: the runtime's workers, and one that creates __consumer_offsets while somebody waits
 // for it; Service.Close waits for both.

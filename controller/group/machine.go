@@ -21,6 +21,8 @@ type Machine struct {
 	env     shard.Env
 	protocols
 	offsets *offsets.Store
+	sighted sightings
+	recheck []string    // groups whose subscriptions the step may have changed
 	cleanup shard.Timer // the next check for expired offsets
 	sweep   shard.Timer // the next sweepCharges
 	future  clock.Future[idleOffset]
@@ -41,9 +43,9 @@ type Machine struct {
 func NewMachine(cfg Config) *Machine { return newMachine(cfg, clusterOf(&Options{})) }
 
 func newMachine(cfg Config, c cluster) *Machine {
-	m := &Machine{cfg: cfg, cluster: c, ended: make(map[kafkaproto.ProducerID]txnEnd)}
+	m := &Machine{cfg: cfg, cluster: c, sighted: make(sightings), ended: make(map[kafkaproto.ProducerID]txnEnd)}
 	m.env = shard.Env{
-		Topics: c.topics, Find: m.find,
+		Topics: c.topics, Find: m.find, Changed: m.recheckSightings,
 		RecordLimit: func() int { return cfg.recordLimit(c.maxMessageBytes()) },
 	}
 	m.offsets = offsets.New(&m.env)
@@ -81,6 +83,7 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 	default:
 		panic(fmt.Sprintf("group machine: input %T", in))
 	}
+	m.updateSightings()
 	m.env.EndStep()
 }
 
@@ -92,6 +95,7 @@ func (m *Machine) Tick(now coord.Now, e *coord.Effects[any]) {
 	for t := m.env.Timers.Due(now.Steady); t != nil; t = m.env.Timers.Due(now.Steady) {
 		t.Fire(&m.env)
 	}
+	m.updateSightings()
 	m.env.EndStep()
 }
 
@@ -130,6 +134,8 @@ func (m *Machine) Loaded(now coord.Now) {
 		p.Loaded()
 	}
 	m.findConflicts()
+	m.recheck = m.sortedGroups()
+	m.updateSightings()
 	m.sweepCharges(&m.env)
 	if m.checkTopics != nil {
 		m.checkTopics()

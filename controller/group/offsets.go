@@ -1,6 +1,9 @@
 package group
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/coord"
@@ -58,6 +61,8 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 		expires = units.Add(m.env.Now.Wall, in.retention)
 	}
 	codes := make([]int16, len(in.partitions))
+	var counted string // the topic that has count partitions
+	var count int32
 	for i := range in.partitions {
 		p := &in.partitions[i]
 		if javaLen(p.Metadata) > m.cfg.MaxMetadataBytes || len(p.Metadata) > wire.MaxString {
@@ -71,6 +76,9 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 		if codes[i] = kafkaproto.Code(m.offsets.Charge(user, key, p.Metadata, in.producer)); codes[i] != 0 {
 			continue
 		}
+		if p.Topic != counted {
+			counted, count = p.Topic, m.storeAdded(in.group, p.Topic, p.TopicID)
+		}
 		if p.Listed && p.CurrentEpoch == 0 { // The partition is offline, and may return with fewer records.
 			p.IntactThrough = m.fetchOne(&fetchInput{group: in.group}, &fetchTopic{topic: p.Topic, topicID: p.TopicID}, p.Partition).intactThrough
 			if p.IntactThrough > 0 { // The consumer may have read a later epoch since its previous commit.
@@ -80,6 +88,7 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 		m.offsets.Write(key, &offsets.Value{
 			Offset: p.Offset, Epoch: p.LeaderEpoch, Metadata: p.Metadata, Proof: m.proofOf(key, p, in.generation >= 0),
 			Committed: m.env.Now.Wall, Expires: expires, TopicID: p.TopicID, Mirrored: in.mirrored, IntactThrough: p.IntactThrough,
+			Partitions: count,
 		}, in.producer)
 	}
 	m.env.Out.Reply(to, codes)
@@ -185,11 +194,12 @@ func (m *Machine) fetch(to coord.Ticket, in *fetchInput) {
 		for j, p := range t.partitions {
 			out[i].partitions[j] = m.fetchOne(in, t, p)
 		}
+		m.startAdded(in.group, &out[i])
 	}
 	m.env.Out.ReplyCurrent(to, out)
 }
 
-// allOffsets names every partition with a committed offset, sorted.
+// allOffsets names every partition with a committed offset, and those that were added to their topics, sorted.
 func (m *Machine) allOffsets(group string, topics Topics) []fetchTopic {
 	var out []fetchTopic
 	for _, k := range m.offsets.Keys(group, "") {
@@ -202,6 +212,10 @@ func (m *Machine) allOffsets(group string, topics Topics) []fetchTopic {
 		}
 		last := &out[len(out)-1]
 		last.partitions = append(last.partitions, k.Partition)
+	}
+	for i, t := range out {
+		out[i].partitions = append(t.partitions, m.unstarted(group, t.topic, t.topicID)...)
+		slices.Sort(out[i].partitions)
 	}
 	return out
 }
@@ -241,7 +255,10 @@ func (m *Machine) deleteOffsets(to coord.Ticket, in *deleteOffsetsInput) {
 	var codes []int16
 	for i := range in.topics {
 		t := &in.topics[i]
-		subscribed := g.Subscribed(t.topic)
+		subscribed, count := g.Subscribed(t.topic), int32(0)
+		if !subscribed {
+			count = m.storeAdded(in.group, t.topic, t.topicID)
+		}
 		for _, p := range t.partitions {
 			if subscribed {
 				codes = append(codes, kerr.GroupSubscribedToTopic.Code)
@@ -253,6 +270,7 @@ func (m *Machine) deleteOffsets(to coord.Ticket, in *deleteOffsetsInput) {
 				m.offsets.Write(k, nil, nil)
 			}
 		}
+		m.keepDeleted(in.group, t.topic, t.topicID, count)
 	}
 	if m.find(in.group) == nil { // It had only offsets. As in Kafka, it stays until cleanUp or DeleteGroups.
 		m.classic.KeepEmpty(in.group)
@@ -306,6 +324,7 @@ func (m *Machine) cleanUp() {
 		}
 	}
 	m.future.Sweep()
+	m.recheck = slices.AppendSeq(m.recheck, maps.Keys(m.sighted)) // a group can end without a record
 	if len(expired) > 0 && m.onExpiry != nil {
 		m.onExpiry(expired)
 	}

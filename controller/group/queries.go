@@ -127,6 +127,7 @@ func (m *Machine) stats() []GroupStats {
 				})
 			}
 		}
+		s.Offsets = m.withUnstarted(id, s.Offsets)
 		out = append(out, s)
 	}
 	return out

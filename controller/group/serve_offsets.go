@@ -297,8 +297,8 @@ func (s *Service) OffsetDelete(
 		t, rt := &req.Topics[i], &resp.Topics[i]
 		rt.Topic = t.Topic
 		rt.Partitions = make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
-		_, count, _ := topics.Topic(t.Topic)
-		ask := fetchTopic{topic: t.Topic}
+		id, count, _ := topics.Topic(t.Topic)
+		ask := fetchTopic{topic: t.Topic, topicID: id}
 		for j := range t.Partitions {
 			p, rp := t.Partitions[j].Partition, &rt.Partitions[j]
 			rp.Partition = p

@@ -61,7 +61,8 @@ var summaries = [...]string{
 	Level11: "protected topics",
 	Level12: "restores of single topics; a dynamic delete delay; a dynamic floor of free space for repairs; " +
 		"topic defaults in the registrations of nodes",
-	Level13: "no clear text between nodes that serve TLS; three replicas for topics that were created before the third broker joined",
+	Level13: "no clear text between nodes that serve TLS; three replicas for topics that were created before the third broker joined; " +
+		"partition counts in committed offsets; write times in snapshots",
 }
 
 // Newest returns the highest level that this release supports.

@@ -18,6 +18,7 @@ import (
 // franz is franz-go. Its producer is idempotent unless told otherwise.
 type franz struct {
 	base   []kgo.Opt // what each of its clients begins with
+	member []kgo.Opt // what the options of a group's member end with
 	client *kgo.Client
 	admin  *kadm.Client
 }
@@ -205,13 +206,14 @@ func (f *franz) Join(_ context.Context, group, topic string, cooperative bool) (
 	if cooperative {
 		balancer = kgo.CooperativeStickyBalancer()
 	}
-	client, err := kgo.NewClient(f.with(
+	opts := f.with(
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.Balancers(balancer),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.HeartbeatInterval(200*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, got map[string][]int32) { m.gained(got[topic]...) }),
 		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) { m.lost(gone[topic]...) }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) { m.lost(gone[topic]...) }),
-	)...)
+	)
+	client, err := kgo.NewClient(append(opts, f.member...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ type saramaClient struct {
 	version sarama.KafkaVersion
 	client  sarama.Client
 	admin   sarama.ClusterAdmin
+	fromEnd bool
 }
 
 func newSarama(address string) (Client, error) { return newSaramaAt(address, sarama.DefaultVersion) }
@@ -42,7 +43,9 @@ func (s *saramaClient) config() *sarama.Config {
 	c.Version = s.version
 	c.Metadata.Retry.Max = 40 // as it comes it gives a batch up when its only broker is away for 0.75 s
 	c.Consumer.Return.Errors = true
-	c.Consumer.Offsets.Initial = sarama.OffsetOldest
+	if !s.fromEnd {
+		c.Consumer.Offsets.Initial = sarama.OffsetOldest
+	}
 	c.Consumer.Group.Heartbeat.Interval = 200 * time.Millisecond
 	c.Producer.Return.Successes = true
 	c.Producer.RequiredAcks = sarama.WaitForAll

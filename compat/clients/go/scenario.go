@@ -44,6 +44,11 @@ func (s *scenario) run() {
 	if s.has("cooperative") {
 		s.try("group: the same, cooperative", func(ctx context.Context) error { return s.group(ctx, true) })
 	}
+	if g, ok := s.client.(grower); ok {
+		for protocol, client := range g.FromEnd() {
+			s.try("group: added partitions, "+protocol, func(ctx context.Context) error { return s.added(ctx, protocol, client) })
+		}
+	}
 	s.try("committed offsets outlive kill -9 and a restart", s.committed)
 	s.try("topic: delete, and made anew under the same name", s.recreate)
 	s.try("a view, to its end without lag", s.view)

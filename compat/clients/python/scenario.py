@@ -147,6 +147,9 @@ class Scenario:
             self.attempt("transactions: committed, aborted, with offsets, fenced, through kill -9", self.transactions)
         for strategy in self.client.strategies:
             self.attempt(f"group, {strategy}: two members, one leaves", self.group, strategy)
+        if self.has("latest"):
+            for strategy in ["range", "kip848-uniform"]:
+                self.attempt(f"group, {strategy}: added partitions", self.added, strategy)
         if self.has("share"):
             self.attempt("share group: accept, release and reject survive kill -9", self.client.share, self)
         if self.has("static"):
@@ -487,6 +490,20 @@ class Scenario:
         finally:
             for m in members:
                 m.leave()
+
+    def added(self, strategy):
+        """A running group that starts at the end reads added partitions from their start, and no earlier record."""
+        topic = group = self.topic(f"added-{strategy}")
+        self.client.create(topic, 2)
+        self.client.produce(topic, numbered(100, 1, partition=1))
+        member = self.client.join(group, topic, strategy, reset="latest")
+        try:
+            eventually(15, lambda: same("partitions", member.assigned, [0, 1]))
+            self.client.grow(topic, 4)
+            eventually(15, self.client.produce, topic, numbered(0, 5, partition=2) + numbered(5, 5, partition=3))
+            eventually(20, received, 10, member)
+        finally:
+            member.leave()
 
     def committed(self):
         """A group goes on where it stopped, whatever happened to the broker in between."""

@@ -24,7 +24,7 @@ def record(m):
 
 
 class Client:
-    features = {*CODECS, "null key and value", "null headers", "idempotent", "incremental", "delete records", "static", "drop group", "transactions", "share"}
+    features = {*CODECS, "null key and value", "null headers", "idempotent", "incremental", "delete records", "static", "drop group", "transactions", "share", "latest"}
     strategies = ["range", "roundrobin", "cooperative-sticky", "kip848-uniform", "kip848-range"]
     share = staticmethod(share_confluent.acknowledgements)
     unknown = "unknowntopic"
@@ -117,12 +117,12 @@ class Client:
     def reader(self, topic, partition=0):
         return Reader(self.base, ck.TopicPartition(topic, partition))
 
-    def join(self, group, topic, strategy, instance=None):
+    def join(self, group, topic, strategy, instance=None, reset="earliest"):
         protocol = {"partition.assignment.strategy": strategy, "session.timeout.ms": 10000, "heartbeat.interval.ms": 300}
         if strategy.startswith("kip848-"):
             protocol = {"group.protocol": "consumer", "group.remote.assignor": strategy.removeprefix("kip848-")}
         return Joined({
-            **self.base, **protocol, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False,
+            **self.base, **protocol, "group.id": group, "auto.offset.reset": reset, "enable.auto.commit": False,
             "topic.metadata.refresh.interval.ms": 1000, **({"group.instance.id": instance} if instance else {}),
         }, topic)
 

@@ -3,6 +3,7 @@ package classic
 import (
 	"iter"
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -106,4 +107,23 @@ func (m *Machine) Describe(out *kmsg.DescribeGroupsResponseGroup) {
 			rm.ProtocolMetadata = mb.metadata(g.proto)
 		}
 	}
+}
+
+// AssignedPartitions returns how many partitions a topic has at least, by the assignment of a consumer group.
+func (m *Machine) AssignedPartitions(id, topic string) (count int32) {
+	g := m.groups[id]
+	if g == nil || g.protoType != ConsumerProtocol {
+		return 0
+	}
+
+	for _, mb := range g.members {
+		r := wire.NewReader(mb.assignment)
+		r.Int16()
+		for n := r.Array(1); n > 0 && r.Err() == nil; n-- {
+			if name, partitions := r.String(), r.Int32s(); name == topic && len(partitions) > 0 {
+				count = max(count, slices.Max(partitions)+1)
+			}
+		}
+	}
+	return count
 }

@@ -24,9 +24,30 @@ func (s *Store) Keys(id, topic string) []Key {
 // Committed returns a copy of a committed offset, or nil.
 func (s *Store) Committed(k Key) *Value {
 	if o, _ := s.topic(k).find(k.Partition); o != nil {
-		return &Value{o.offset, o.epoch, o.metadata, o.committed, o.expires, o.topicID, o.mirrored, o.proof, o.intact}
+		return &Value{o.offset, o.epoch, o.metadata, o.committed, o.expires, o.topicID, o.mirrored, o.proof, o.intact, o.partitions}
 	}
 	return nil
+}
+
+// HasTopic reports whether a group has committed or pending offsets in a topic.
+func (s *Store) HasTopic(group, topic string) bool {
+	return s.topic(Key{Group: group, Topic: topic}) != nil
+}
+
+// KnownPartitions returns the highest Value.Partitions of a group's committed offsets in a topic.
+func (s *Store) KnownPartitions(group, topic string, id kafkaproto.TopicID) int32 {
+	t := s.topic(Key{Group: group, Topic: topic})
+	if t == nil {
+		return 0
+	}
+
+	if t.widest == nil || t.widest.topicID != id {
+		t.widest = &shared{topicID: id}
+		for i := range t.offsets {
+			t.widen(t.offsets[i].shared)
+		}
+	}
+	return t.widest.partitions
 }
 
 // IsPending reports whether an open transaction has an offset for the key.

@@ -38,6 +38,9 @@ const leaderEpochHeader = "leader.epoch"
 // intactHeader is the key of the record header that holds Value.IntactThrough as an int32 (feature level 9).
 const intactHeader = "intact.through"
 
+// partitionsHeader is the key of the record header that holds Value.Partitions as an int32 (feature level 13).
+const partitionsHeader = "partitions"
+
 // Key names a committed offset.
 type Key struct {
 	Group     string
@@ -60,6 +63,8 @@ type Value struct {
 	// IntactThrough is a leader epoch that precedes any loss of records since the commit, and follows every earlier
 	// one. It is 0 unless acked retention lists the group. Unlike Proof, it does not depend on what the consumer has read.
 	IntactThrough kafkaproto.LeaderEpoch
+	// Partitions is the topic's partition count at the commit, or 0 unless members of the group have subscribed to it.
+	Partitions int32
 }
 
 // AppendKey encodes a key.

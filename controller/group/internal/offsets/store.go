@@ -57,6 +57,8 @@ func (s *Store) Apply(r *coord.Record) error {
 			v.Proof = kafkaproto.LeaderEpoch(binary.BigEndian.Uint32(h.Value))
 		} else if h.Key == intactHeader && len(h.Value) == 4 {
 			v.IntactThrough = kafkaproto.LeaderEpoch(binary.BigEndian.Uint32(h.Value))
+		} else if h.Key == partitionsHeader && len(h.Value) == 4 {
+			v.Partitions = int32(binary.BigEndian.Uint32(h.Value))
 		}
 	}
 	bytes, _ := s.bytesWith(k, v.Metadata)
@@ -157,7 +159,7 @@ func (s *Store) applyOffset(k Key, v *Value, p *coord.Producer) {
 		}
 		if old, i := t.find(k.Partition); old != nil {
 			t.bytes -= size(old.metadata)
-			t.offsets = remove(t.offsets, i)
+			t.offsets, t.widest = remove(t.offsets, i), nil
 		}
 		for id := range g.txns {
 			s.endPending(g, id, k)
@@ -277,6 +279,9 @@ func (s *Store) Write(k Key, v *Value, p *coord.Producer) {
 		}
 		if v.IntactThrough > 0 {
 			r.Headers = append(r.Headers, batch.RecordHeader{Key: intactHeader, Value: binary.BigEndian.AppendUint32(nil, uint32(v.IntactThrough))})
+		}
+		if v.Partitions > 0 {
+			r.Headers = append(r.Headers, batch.RecordHeader{Key: partitionsHeader, Value: binary.BigEndian.AppendUint32(nil, uint32(v.Partitions))})
 		}
 		r.Headers = append(r.Headers, s.env.Charges.Headers(usage.Offset, k.thing())...)
 	}

@@ -12,6 +12,7 @@ type topic struct {
 	name    string
 	offsets []stored // by partition
 	bytes   int      // the sum of size for these and the pending offsets
+	widest  *shared  // caches the one with the highest partition count for its topic id; may be nil
 }
 
 // stored is a committed offset in 48 bytes.
@@ -31,6 +32,15 @@ type shared struct {
 	expires  int64
 	topicID  kafkaproto.TopicID
 	mirrored bool
+
+	partitions int32
+}
+
+// widen updates widest for an offset of the same topic id. It prefers the newer of two, so that the older can be freed.
+func (t *topic) widen(o *shared) {
+	if t.widest != nil && o.topicID == t.widest.topicID && o.partitions >= t.widest.partitions {
+		t.widest = o
+	}
 }
 
 // size returns the heap of a stored offset with its spare capacity. One with metadata seldom shares it.
@@ -76,7 +86,7 @@ func (t *topic) put(partition int32, o *offset) {
 		}
 		t.offsets = slices.Insert(t.offsets, i, stored{})
 	}
-	rest := &shared{o.Metadata, o.Expires, o.TopicID, o.Mirrored}
+	rest := &shared{o.Metadata, o.Expires, o.TopicID, o.Mirrored, o.Partitions}
 	for _, near := range t.offsets[max(0, i-1):min(i+2, len(t.offsets))] {
 		if near.shared != nil && *near.shared == *rest {
 			rest = near.shared
@@ -84,4 +94,5 @@ func (t *topic) put(partition int32, o *offset) {
 	}
 	t.offsets[i] = stored{partition, o.Epoch, o.Proof, o.IntactThrough, o.Offset, o.Committed, o.seq, rest}
 	t.bytes += size(o.Metadata)
+	t.widen(rest)
 }

@@ -44,6 +44,8 @@ type Env struct {
 	Topics func() Topics
 	// Find returns the group with an ID whatever its type, or nil. An ID that has only offsets is an empty classic group.
 	Find func(id string) Group
+	// Changed, if set, is called for each record of a group as a whole. One follows every change of its subscriptions.
+	Changed func(group string)
 	// RecordLimit returns the size limit, in bytes, of a record that holds data supplied by clients.
 	RecordLimit func() int
 }
@@ -56,6 +58,9 @@ func (e *Env) Write(key Key, value []byte) {
 	}
 	e.Out.Write(r)
 	e.Rebalances.touch(key.Group)
+	if e.Changed != nil && key.Name == "" {
+		e.Changed(key.Group)
+	}
 }
 
 // Replayed updates the charge for a group after replay has applied one of its records.

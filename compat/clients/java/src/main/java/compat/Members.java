@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
+import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
@@ -42,6 +43,34 @@ final class Members {
     that("group: a member that dies is noticed", this::dies);
     that("group: by pattern, with a topic that is made later", this::pattern);
     that("group: commits with metadata, and what was never committed", this::commits);
+    for (String protocol : List.of("classic", "consumer")) {
+      that("group: added partitions, " + protocol, () -> added(protocol));
+    }
+  }
+
+  /** A group that starts at the end reads added partitions from their start, whether it runs or is stopped, and no earlier record. */
+  private void added(String protocol) throws Exception {
+    String topic = "added-" + protocol;
+    Object[] settings = {"group.id", topic, "group.protocol", protocol, "auto.offset.reset", "latest", "metadata.max.age.ms", 3000};
+    broker.topic(topic, 1);
+    sendTo(topic, 0);
+    try (Member running = new Member(broker.consumer(settings), topic)) {
+      soon("it has the partition", 15, () -> running.held.size() == 1);
+      broker.admin.createPartitions(Map.of(topic, NewPartitions.increaseTo(2))).all().get();
+      sendTo(topic, 1);
+      soon("it reads the added partition alone", 20, () -> running.values.equals(List.of("1")));
+    }
+    broker.admin.createPartitions(Map.of(topic, NewPartitions.increaseTo(3))).all().get();
+    sendTo(topic, 2);
+    try (Member restarted = new Member(broker.consumer(settings), topic)) {
+      soon("it reads what was added while it was stopped", 20, () -> restarted.values.equals(List.of("2")));
+    }
+  }
+
+  private void sendTo(String topic, int partition) throws Exception {
+    try (KafkaProducer<String, String> p = broker.producer()) {
+      p.send(new ProducerRecord<>(topic, partition, null, String.valueOf(partition))).get();
+    }
   }
 
   private KafkaConsumer<String, String> member(String group, Object... pairs) {
