@@ -2,8 +2,6 @@ package operations
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -41,25 +39,15 @@ func TestRepeatedWaitAwaitsTheRunningReassignment(t *testing.T) {
 	})
 }
 
-func TestCommandsNameGroupsAtRisk(t *testing.T) {
+func TestDescribeNamesIdleMembers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := emptySite(t, 3, noBalancer, "offsets.topic.num.partitions=3")
-		s.Sluice("topic create a b unread -p 1")
-		s.Sluice("topic create view -c view.source=a -c view.filter=offset>0")
-		for _, member := range [][]string{{"billing", "a", "b"}, {"billing", "a", "b"}, {"viewer", "view"}} {
-			s.Connect(kgo.ConsumerGroup(member[0]), kgo.ConsumeTopics(member[1:]...), kgo.Balancers(kgo.RangeBalancer()))
+		s.Sluice("topic create a b -p 1")
+		for range 2 {
+			s.Connect(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("a", "b"), kgo.Balancers(kgo.RangeBalancer()))
 		}
 		s.Await("Stable, 2 members", "group describe billing")
-		s.Await("Stable, 1 member", "group describe viewer")
 		s.Expect(0, "range assignor leaves 1 of 2 members idle", "group describe billing")
-
-		file := filepath.Join(t.TempDir(), "topics.yaml")
-		s.Must(os.WriteFile(file, []byte("topics: [{name: b, partitions: 2}]"), 0o600))
-		s.Expect(0, `b has active groups \(billing\)`, "apply --dry-run -f "+file)
-		s.Expect(0, `a has active groups \(billing, viewer\)`, "topic add-partitions a --add 1")
-		if r := s.Try("topic add-partitions unread --add 1"); strings.Contains(r.Stderr, "warning") {
-			t.Errorf("a topic without readers: %+v", r)
-		}
 	})
 }
 

@@ -86,7 +86,6 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form strin
 	for _, text := range plan.Warnings {
 		e.warn("%s", text)
 	}
-	e.warnOfNewPartitions(c, growingTopics(plan.Changes)...)
 	if len(plan.Changes) == 0 && (form == formTable || form == formWide) {
 		form = ""
 	}

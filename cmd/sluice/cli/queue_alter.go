@@ -65,9 +65,6 @@ func (e *env) queueAlter(c *client, o *queueFlags, given func(flag string) bool,
 	case plan.Grows && len(moves) > 0:
 		return usagef("change the replicas first, and add partitions when that has finished")
 	}
-	if plan.Grows {
-		e.warnOfNewPartitions(c, plan.Name)
-	}
 	if err := confirmQueueChange(e, plan, !yes && !o.dryRun && e.interactive()); err != nil {
 		return err
 	}
