@@ -56,6 +56,11 @@ func TestConsumePrintsNoAbortedRecord(t *testing.T) {
 		if got := f.ok("", words("consume orders --share -g workers -n 1")...); got != "committed\n" {
 			t.Errorf("after the remedy: %q", got)
 		}
+
+		f.ok("", words("group seek --share --topic orders --to 2 late")...)
+		if got := f.ok("", words("consume orders --share -g late -n 1")...); got != "committed\n" {
+			t.Errorf("a committed transaction at the default isolation level: %q", got)
+		}
 	})
 }
 

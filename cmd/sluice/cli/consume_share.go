@@ -169,10 +169,11 @@ func (r *shareReader) poll(c *client) error {
 
 // deliver prints the records of one poll. If the output fails it releases them for another consumer.
 func (r *shareReader) deliver(c *client, got kgo.Fetches) error {
-	if r.getsAborted && slices.ContainsFunc(got.Records(), func(rec *kgo.Record) bool { return rec.Attrs.IsTransactional() }) {
-		c.MarkAcks(kgo.AckRelease)
-		return failf(exitConflict, "the topic has transactions, and the group would receive aborted records; add --read-uncommitted, or run: "+
-			"sluice config set group %s share.isolation.level=read_committed", shellArg(r.o.group))
+	if r.getsAborted {
+		if err := r.requireCommitted(c, got); err != nil {
+			c.MarkAcks(kgo.AckRelease)
+			return cmp.Or(r.e.ctx.Err(), err)
+		}
 	}
 
 	var err error
