@@ -88,3 +88,21 @@ func TestYAMLKeepsText(t *testing.T) {
 		}
 	})
 }
+
+func TestYAMLSuitsOtherParsers(t *testing.T) {
+	for document, want := range map[string]string{
+		// Without quotes, PyYAML reads the first two as a number and a time, and rejects the others.
+		`"0x52908400098527886e0f7030069857d2e4169ee7"`: `"0x52908400098527886e0f7030069857d2e4169ee7"`,
+		`"2026-01-01T12:00:00"`:                        `"2026-01-01T12:00:00"`,
+		`"2026-13-01"`:                                 `"2026-13-01"`,
+		`"="`:                                          `"="`,
+
+		`"\ud83d\ude00"`:       `"\U0001F600"`,
+		`18446744073709551616`: `18446744073709551616`,
+	} {
+		var written strings.Builder
+		if err := writeYAML(&written, json.RawMessage(document)); err != nil || written.String() != want+"\n" {
+			t.Errorf("%s became %q, %v", document, written.String(), err)
+		}
+	}
+}

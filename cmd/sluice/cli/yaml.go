@@ -1,40 +1,65 @@
 package cli
 
 import (
+	"bytes"
+	"encoding/json"
+	"fmt"
 	"io"
-	"strings"
+	"regexp"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
 )
 
-// noncharacters escapes the two code points that JSON allows in a string, and YAML does not.
-var noncharacters = strings.NewReplacer("\ufffe", `\ufffe`, "\uffff", `\uffff`)
+// Only a word that is no keyword goes without quotes. The library quotes by its own parser's rules, but other parsers
+// read more strings as numbers or times, such as a long hexadecimal id.
+var (
+	yamlWord    = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_./+-]*$`)
+	yamlKeyword = regexp.MustCompile(`(?i)^(true|false|null|yes|no|on|off|y|n)$`)
+)
 
 // writeYAML writes what JSON would, with the same names in the same order.
 func writeYAML(w io.Writer, v any) error {
-	var flow strings.Builder
-	if err := writeJSON(&flow, v, ""); err != nil {
+	text, err := json.Marshal(v)
+	if err != nil {
 		return err
 	}
 
-	var root yaml.Node
-	if err := yaml.Unmarshal([]byte(noncharacters.Replace(flow.String())), &root); err != nil {
+	tokens := json.NewDecoder(bytes.NewReader(text))
+	tokens.UseNumber()
+	root, err := yamlNode(tokens)
+	if err != nil {
 		return err
 	}
-
-	useBlockStyle(&root)
-	return manifest.WriteYAML(w, &root)
+	return manifest.WriteYAML(w, root)
 }
 
-// useBlockStyle removes JSON's brackets, and the quotes of each string that needs none.
-func useBlockStyle(n *yaml.Node) {
-	var alone yaml.Node
-	if n.Style != yaml.DoubleQuotedStyle || (alone.Encode(n.Value) == nil && alone.Style == 0 && alone.Tag == n.Tag) {
-		n.Style = 0
+// yamlNode converts the next JSON value. A YAML parser cannot do that, because it rejects JSON's surrogate pairs.
+func yamlNode(tokens *json.Decoder) (*yaml.Node, error) {
+	token, err := tokens.Token()
+	node := &yaml.Node{Kind: yaml.ScalarNode, Value: fmt.Sprint(token)}
+	switch v := token.(type) {
+	case nil:
+		node.Value = "null"
+	case string:
+		if !yamlWord.MatchString(v) || yamlKeyword.MatchString(v) {
+			node.Style = yaml.DoubleQuotedStyle
+		}
+	case json.Delim:
+		node = &yaml.Node{Kind: yaml.SequenceNode}
+		if v == '{' {
+			node.Kind = yaml.MappingNode
+		}
+
+		for tokens.More() {
+			child, err := yamlNode(tokens)
+			if err != nil {
+				return nil, err
+			}
+			node.Content = append(node.Content, child)
+		}
+		_, err = tokens.Token()
 	}
-	for _, child := range n.Content {
-		useBlockStyle(child)
-	}
+	return node, err
 }
