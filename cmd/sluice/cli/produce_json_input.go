@@ -88,6 +88,7 @@ func (in *jsonInput) reader() func() (lineRecord, error) {
 			}
 
 			number++
+			line = bytes.TrimPrefix(line, []byte("\ufeff")) // In concatenated files, a later line can have the mark.
 			if !in.lines.has(number) || len(bytes.TrimSpace(line)) == 0 {
 				continue
 			}

@@ -30,12 +30,8 @@ func (e *env) textInput(o *produceFlags) (io.Reader, error) {
 		}
 		return e.stdin, nil
 	}
-	var in io.Reader = bufio.NewReaderSize(e.stdin, 64<<10)
-	if o.normalize {
-		in = textfile.NewReader(in)
-	}
 	return &textReader{
-		in: in, normalize: o.normalize, line: 1, previous: '\n',
+		in: bufio.NewReaderSize(e.stdin, 64<<10), normalize: o.normalize, line: 1, previous: '\n',
 		blankIsValue: o.keyDelim == "" && strings.Count(layout, "%") <= 1,
 		warn: func(line int, finding string) {
 			e.warn("line %d of the input %s; it is sent unchanged unless you add --normalize", line, finding)
@@ -76,9 +72,9 @@ func (r *lastLineReader) Read(p []byte) (int, error) {
 }
 
 // textReader passes its input through unchanged and warns once of each kind of editor artifact. With normalize it
-// drops blank lines, and turns CRLF and CR into LF.
+// decodes the text, drops blank lines, and turns CRLF and CR into LF.
 type textReader struct {
-	in           io.Reader
+	in           *bufio.Reader
 	normalize    bool
 	blankIsValue bool
 	warn         func(line int, finding string)
@@ -90,6 +86,17 @@ type textReader struct {
 
 // Read implements io.Reader.
 func (r *textReader) Read(p []byte) (int, error) {
+	if r.normalize && !r.started {
+		r.started = true
+		head, err := r.in.Peek(1)
+		if err != nil {
+			return 0, err
+		}
+		if head[0] >= utf8.RuneSelf { // The decoder waits for three bytes, which would hold back a short first line.
+			r.in = bufio.NewReader(textfile.NewReader(r.in))
+		}
+	}
+
 	for {
 		n, err := r.in.Read(p)
 		if !r.normalize {

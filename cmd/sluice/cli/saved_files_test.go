@@ -2,9 +2,11 @@ package cli
 
 import (
 	"encoding/json"
+	"io"
 	"reflect"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/text/encoding/unicode"
@@ -65,6 +67,31 @@ func TestSavedRecordsAndOffsets(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestProduceJSONReadsConcatenatedFiles(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", "topic", "create", "orders", "-p", "1")
+
+		f.ok(savedForms(t, `{"value":"a"}`+"\n")["bom"]+savedForms(t, `{"value":"b"}`+"\n")["bom"], "produce", "orders", "-J")
+		if got := f.ok("", "consume", "orders", "-e"); got != "a\nb\n" {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestNormalizePassesAShortFirstLineAtOnce(t *testing.T) {
+	stdin := iotest.TimeoutReader(strings.NewReader("a\n")) // Its second read fails.
+	in, err := (&env{stdin: stdin, stderr: io.Discard}).textInput(&produceFlags{delim: `\n`, normalize: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	line := make([]byte, 16)
+	if n, err := in.Read(line); err != nil || string(line[:n]) != "a\n" {
+		t.Errorf("got %q, %v", line[:n], err)
+	}
 }
 
 func TestYAMLKeepsText(t *testing.T) {

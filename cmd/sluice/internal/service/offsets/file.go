@@ -45,7 +45,8 @@ func ParseTable(data string) (Table, error) {
 	return table, nil
 }
 
-var separators = strings.NewReplacer(",", " ", ";", " ", "/", " ", `"`, "")
+// separators also drops the byte order mark of each further file in a concatenation.
+var separators = strings.NewReplacer(",", " ", ";", " ", "/", " ", `"`, "", "\ufeff", "")
 
 func cells(line string) []string { return strings.Fields(separators.Replace(line)) }
 

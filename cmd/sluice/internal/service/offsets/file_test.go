@@ -13,6 +13,7 @@ func TestParseTableFromSpreadsheets(t *testing.T) {
 	for _, text := range []string{
 		"orders/0/5\r\norders/1/7\r\n", "orders;0;5\rorders;1;7\r", "sep=;\nTopic;Partition;Offset\norders;0;5\n;;\norders;1;7",
 		"Offsets of billing;;\nExported 2026-01-01\n\nTopic;Partition;Offset\norders;0;5\norders;1;7",
+		"\ufefforders,0,5\r\n\ufefforders,1,7\r\n",
 		"#TYPE Row\r\n\"Offset\",\"Topic\",\"Partition\"\r\n\"5\",\"orders\",\"0\"\r\n\"7\",\"orders\",\"1\"\r\n",
 	} {
 		if got, err := ParseTable(text); err != nil || !maps.Equal(got, want) {
