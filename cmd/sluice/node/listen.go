@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -16,6 +17,9 @@ import (
 // serve binds the listeners and lets clients in.
 func (n *Node) serve(ctx context.Context) error {
 	n.serveReports()
+	if n.cluster != nil {
+		n.advertise.registered = n.endpoints()
+	}
 	cfg := n.config.Broker()
 	o := server.Options{
 		MaxRequestBytes: cfg.MaxRequestBytes, IdleTimeout: cfg.IdleTimeout,
@@ -114,6 +118,8 @@ type advertiser struct {
 	hosts    map[string]string // that the listeners are bound to
 	keys     *keyring
 	logins   *authn.Service
+
+	registered []meta.Endpoint // by which the other brokers name this one
 }
 
 func newAdvertiser(cfg *config.Broker, keys *keyring, logins *authn.Service) *advertiser {
@@ -166,7 +172,23 @@ func (a *advertiser) address(c *server.Conn) (string, int32) {
 	if host := a.logins.Listener(name).KerberosHost(a.hosts[name]); host != "" {
 		return host, int32(local.Port)
 	}
-	return a.network.hostFor(a.hosts[name], peer.IP, local.IP), int32(local.Port)
+	host := a.network.hostFor(a.hosts[name], peer.IP, local.IP)
+	if host == local.IP.String() && c.TLS() == nil {
+		host = cmp.Or(a.registeredName(name, local.IP), host)
+	}
+	return host, int32(local.Port)
+}
+
+// registeredName returns the host by which the other brokers name a listener, if that stands for the local address.
+// franz-go closes its connections to a broker whenever a response changes the broker's host, which ends share sessions.
+func (a *advertiser) registeredName(listener string, local net.IP) string {
+	for _, e := range a.registered {
+		standsForLocal := e.Host == a.hosts[listener] || (e.Host == "localhost" && local.Equal(net.IPv4(127, 0, 0, 1)))
+		if e.Listener == listener && standsForLocal && net.ParseIP(e.Host) == nil {
+			return e.Host
+		}
+	}
+	return ""
 }
 
 // certifiedName returns the listener's host name if its certificate is valid for that name but not for the local address.
