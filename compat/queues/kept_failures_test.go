@@ -65,7 +65,9 @@ func TestFailedJobsAreGivenUpOnRequest(t *testing.T) {
 		o := newOperator(t, 1)
 		o.Sluice("topic create jobs -p 1 -c retention.policy=acked -c retention.acked.groups=workers")
 		o.Sluice("produce jobs", "bad")
-		o.prints("consume jobs --share -g workers -n 1 --ack reject", "bad")
+		if r := o.Try("consume jobs --share -g workers -n 1 --ack reject"); r.Stdout != "bad\n" || strings.Contains(r.Stderr, "skips") {
+			t.Fatalf("a listed group starts at the first record, but the command printed %q and %q", r.Stdout, r.Stderr)
+		}
 
 		cleared := o.Problem("failed_jobs_kept")
 		o.follow(1)

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -19,6 +20,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 const (
@@ -111,6 +114,12 @@ func isPipe(stream io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
+// isListed reports whether a topic's acked retention waits for a group, which then starts at the first record.
+func isListed(ctx context.Context, c *client, topic, group string) bool {
+	listed, err := settings.Values(ctx, c.service(), []settings.Resource{settings.Topic(topic)}, config.AckedGroupsKey)
+	return err == nil && slices.Contains(strings.Split(listed[topic], ","), group)
+}
+
 // prepare checks the cluster, the topics and the group, and warns if the group will skip existing records.
 func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) error {
 	if err := c.groups().CheckShareSupport(ctx); err != nil {
@@ -131,8 +140,8 @@ func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) e
 	r.getsAborted = r.o.committed && slices.ContainsFunc(settings.Configs, func(s kadm.Config) bool {
 		return s.Key == "share.isolation.level" && s.MaybeValue() != "read_committed" && s.Source == kmsg.ConfigSourceDefaultConfig
 	})
-	for _, log := range r.logs {
-		if g.Type == groupadmin.Missing && startsAtEnd && log.Start < log.End {
+	for at, log := range r.logs {
+		if g.Type == groupadmin.Missing && startsAtEnd && log.Start < log.End && !isListed(ctx, c, at.Topic, g.Name) {
 			r.e.say("the new share group skips existing records (share.auto.offset.reset=latest); to receive them, "+
 				"stop it and run: sluice group seek --to start %s", shellArg(g.Name))
 			break
