@@ -53,6 +53,7 @@ func TestFailedJobsOutliveAFailover(t *testing.T) {
 				o.follow(0)
 				cleared()
 				o.awaitStart("jobs", 10)
+				o.Sluice("config set group workers share.isolation.level=read_committed") // Redrive uses transactions.
 				o.Sluice("redrive dlq.jobs")
 				o.prints("consume jobs --share -g workers -n 10", failed...)
 			})
