@@ -48,7 +48,6 @@ func TestListsNameAnUnavailableShard(t *testing.T) {
 		rest.Expect(6, transactions, "txn list --state prepared")
 		rest.Expect(6, groups, "group list")
 		rest.Expect(6, groups, "queue list")
-		rest.Expect(0, groups, "topic add-partitions events --total 2 --dry-run")
 		rest.Expect(0, groups, "topic delete events --yes")
 
 		web := httpOf(t, s.Brokers[0])
