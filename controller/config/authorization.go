@@ -36,12 +36,6 @@ func (s *Static) LacksAuthorizerChoice() bool {
 	return !set
 }
 
-// AuthorizerRemedy returns both ways to start on stored ACLs, with the key spelt as the user must write it.
-func AuthorizerRemedy(key string) string {
-	return fmt.Sprintf("to enforce them, set %s=%s and a super user; to allow every client everything, set %[1]s= with an empty value",
-		key, StandardAuthorizer)
-}
-
 // Authorization holds the settings of the authorizer and the audit log.
 type Authorization struct {
 	Enabled       bool

@@ -27,7 +27,7 @@ func devHost(chosen string, pid int, given []config.Layer) string {
 	if host := givenValue(given, "advertised.host.name"); advertised == "" && host+givenValue(given, "advertised.port") != "" {
 		advertised = net.JoinHostPort(host, defaultPort)
 	}
-	return config.DefaultHost(func(key string) string { return map[string]string{"advertised.listeners": advertised}[key] })
+	return new(config.Static).With("sluice dev", map[string]string{"advertised.listeners": advertised}).DefaultHost()
 }
 
 // impliesListeners reports whether the settings have a key from which a start derives the listeners.

@@ -28,7 +28,7 @@ func (b *broker) startError(static *config.Static, err error) error {
 	advice := b.accessAdvice(err)
 	switch {
 	case errors.Is(err, authz.ErrUnenforced) && b.inImage:
-		return usagef("%w: %s", authz.ErrUnenforced, config.AuthorizerRemedy("KAFKA_AUTHORIZER_CLASS_NAME"))
+		return usagef("%w: %s", authz.ErrUnenforced, authz.UnenforcedRemedy("KAFKA_AUTHORIZER_CLASS_NAME"))
 	case errors.Is(err, authz.ErrUnenforced):
 		return usagef("%w", err)
 	case errors.Is(err, host.ErrPortConflict):

@@ -55,7 +55,7 @@ func (n *Node) securityProblems() (all []host.Problem) {
 		add(host.Problem{
 			Kind:   "authorizer_missing",
 			Text:   fmt.Sprintf("%v on node %d, so it serves only the other nodes' super users", authz.ErrUnenforced, nodes.Self),
-			Remedy: config.AuthorizerRemedy(config.AuthorizerKey) + "; then restart the node",
+			Remedy: authz.UnenforcedRemedy(config.AuthorizerKey) + "; then restart the node",
 		})
 	} else if !own.Enabled && nodes.Lacking() {
 		add(host.Problem{

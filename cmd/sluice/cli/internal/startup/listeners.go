@@ -61,7 +61,12 @@ func (r *reading) defaultHost() string {
 	if r.in.bindsAll() {
 		return ""
 	}
-	return config.DefaultHost(r.get)
+
+	unchecked := new(config.Static)
+	for _, layer := range r.layers {
+		unchecked = unchecked.With(layer.Name, layer.Values)
+	}
+	return unchecked.DefaultHost()
 }
 
 // joinHostAndPort translates host.name and port, which Kafka read until 3.0 if listeners was not set.

@@ -13,6 +13,12 @@ import (
 // ErrUnenforced means that ACLs or blocks are stored, and nobody has chosen whether this node enforces them.
 var ErrUnenforced = errors.New("ACLs are stored, but " + config.AuthorizerKey + " is not set")
 
+// UnenforcedRemedy returns both ways to start on stored ACLs, with the key spelt as the user must write it.
+func UnenforcedRemedy(key string) string {
+	return fmt.Sprintf("to enforce them, set %s=%s and a super user; to allow every client everything, set %[1]s= with an empty value",
+		key, config.StandardAuthorizer)
+}
+
 // Unenforced reports whether ACLs or blocks are stored although this node has no setting for an authorizer. An empty
 // value is a choice to ignore them.
 func (n Nodes) Unenforced() bool { return n.Image.ACLs().Len() > 0 && n.Static.LacksAuthorizerChoice() }
@@ -21,7 +27,7 @@ func (n Nodes) Unenforced() bool { return n.Image.ACLs().Len() > 0 && n.Static.L
 // and cannot reach this node unless it runs. It replicates meanwhile, and Exclude keeps its clients out.
 func (n Nodes) CheckStart() error {
 	if n.Unenforced() && n.enforcer() == nil {
-		return fmt.Errorf("%w: %s", ErrUnenforced, config.AuthorizerRemedy(config.AuthorizerKey))
+		return fmt.Errorf("%w: %s", ErrUnenforced, UnenforcedRemedy(config.AuthorizerKey))
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -236,7 +237,7 @@ func newPlanner(src *source, target *meta.Image, static *config.Static, settings
 func makePlan(src *source, found contents, target *meta.Image, static *config.Static, exclude []string) (*plan, error) {
 	if src.old.ACLs().Len() > 0 && static.LacksAuthorizerChoice() {
 		return nil, kafkaproto.Faultf(kerr.SecurityDisabled, "the backup has ACLs, but %s is not set on this cluster: %s; then restart its nodes",
-			config.AuthorizerKey, config.AuthorizerRemedy(config.AuthorizerKey))
+			config.AuthorizerKey, authz.UnenforcedRemedy(config.AuthorizerKey))
 	}
 
 	settings := make(map[string]string)
