@@ -144,36 +144,47 @@ func (e *env) checkScaleCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := release.CheckRevision(e.ctx, args[1:]); err != nil {
-				return refusalAsConflict(err)
-			}
 
-			hasBrokers, brokersErr := release.Size(e.ctx, args[1])
-			hasControllers, err := release.Size(e.ctx, args[2])
-			if err := errors.Join(brokersErr, err); err != nil {
-				return err
+			err = e.checkRevision(release, args[1], args[2], brokers, controllers)
+			if err != nil && release.Revision != nil && release.Revision.Rollback {
+				e.say(`Helm keeps a refused rollback as a pending revision, which blocks its next command; first run `+
+					`"kubectl delete secret -l owner=helm,name=%s,status=pending-rollback"`, release.Name)
 			}
-
-			stopped := hasBrokers.Stopped && hasControllers.Stopped // Then a controller may have lost its claim.
-			switch {
-			case hasControllers.Nodes > controllers, hasControllers.Nodes < controllers && !stopped:
-				return failf(exitConflict, "controllers.replicas cannot change from %d to %d; upgrade with --set controllers.replicas=%[1]d",
-					hasControllers.Nodes, controllers)
-			case brokers >= hasBrokers.Nodes:
-				return nil
-			case hasBrokers.Stopped:
-				return failf(exitConflict, `broker %[1]d has the volume claim data-%[2]s-%[1]d, and no broker runs to confirm that it is drained; `+
-					`upgrade with --set replicas=%[3]d. Only if you have run "sluice cluster remove %[1]d", delete that claim instead`,
-					hasBrokers.Nodes-1, args[1], hasBrokers.Nodes)
-			}
-			return e.adminRetrying(func(ctx context.Context, c *client) error {
-				return checkDrained(ctx, c, int32(brokers), int32(hasBrokers.Nodes))
-			})
+			return err
 		},
 	}
 	cmd.Flags().IntVar(&brokers, "to", 0, "new number of brokers")
 	cmd.Flags().IntVar(&controllers, "controllers", 0, "new number of dedicated controllers")
 	return cmd
+}
+
+// checkRevision compares a revision, which has the given numbers of nodes, with the running release.
+func (e *env) checkRevision(release kube.Release, brokerSet, controllerSet string, brokers, controllers int) error {
+	if err := release.CheckRevision(e.ctx, []string{brokerSet, controllerSet}); err != nil {
+		return refusalAsConflict(err)
+	}
+
+	hasBrokers, brokersErr := release.Size(e.ctx, brokerSet)
+	hasControllers, err := release.Size(e.ctx, controllerSet)
+	if err := errors.Join(brokersErr, err); err != nil {
+		return err
+	}
+
+	stopped := hasBrokers.Stopped && hasControllers.Stopped // Then a controller may have lost its claim.
+	switch {
+	case hasControllers.Nodes > controllers, hasControllers.Nodes < controllers && !stopped:
+		return failf(exitConflict, "controllers.replicas cannot change from %d to %d; upgrade with --set controllers.replicas=%[1]d",
+			hasControllers.Nodes, controllers)
+	case brokers >= hasBrokers.Nodes:
+		return nil
+	case hasBrokers.Stopped:
+		return failf(exitConflict, `broker %[1]d has the volume claim data-%[2]s-%[1]d, and no broker runs to confirm that it is drained; `+
+			`upgrade with --set replicas=%[3]d. Only if you have run "sluice cluster remove %[1]d", delete that claim instead`,
+			hasBrokers.Nodes-1, brokerSet, hasBrokers.Nodes)
+	}
+	return e.adminRetrying(func(ctx context.Context, c *client) error {
+		return checkDrained(ctx, c, int32(brokers), int32(hasBrokers.Nodes))
+	})
 }
 
 // checkDrained returns an error if the cluster depends on a broker with an id in [from, to), or may do so later.

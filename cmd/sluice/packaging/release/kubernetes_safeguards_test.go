@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -157,6 +158,7 @@ func lowerReplicasWithoutDrain(k *kubelet) {
 
 	scale(3)
 	refused("sluice-roll")
+	k.finish(k.upgrade("sluice", "--set=replicas=4", "--force-conflicts"), true)
 	scale(0)
 	for _, name := range operatedPods {
 		k.awaitDeletion(namespaced + "/pods/" + name)
@@ -169,7 +171,10 @@ func lowerReplicasWithoutDrain(k *kubelet) {
 	k.uninstall()
 	contains(k.t, k.finish(k.helm("install", "sluice", artifact(k.t, ".tgz"), quickPods), false), "--set replicas=4")
 	k.must("GET", formedRecord, "", nil)
-	k.finish(k.helm("install", "sluice", artifact(k.t, ".tgz"), quickPods, "--set=replicas=4"), true)
+
+	// Restored volumes are installed in this way too.
+	k.finish(k.helm("install", "sluice", artifact(k.t, ".tgz"), quickPods, "--set=replicas=4,stoppedNodes={0,1,2,3}"), true)
+	k.finish(k.upgrade("sluice", "--set-json=stoppedNodes=[]"), true)
 	k.latest["sluice-0"].host.run("sluice", "cluster", "wait", "--healthy", "--nodes=4", "--timeout=2m")
 	k.latest["sluice-3"].host.consume()
 }
@@ -198,7 +203,15 @@ func emptySeeds(k *kubelet) {
 		contains(k.t, p.process.output(), "kubectl delete configmap sluice-formed")
 	}
 
+	// That advice is for the loss of all volumes.
+	check(k.t, os.RemoveAll(k.latest["sluice-3"].host.root+dataDir+"/data"))
+	k.must("DELETE", formedRecord, "", nil)
+	k.must("DELETE", namespaced+"/pods?labelSelector=app.kubernetes.io/name%3Dsluice", "", nil)
 	delete(k.held, "sluice-3")
+	k.finish(k.upgrade("sluice"), true)
+	k.latest["sluice-3"].host.roundTrip()
+	k.must("GET", formedRecord, "", nil)
+
 	k.uninstall()
 	for _, name := range operatedPods {
 		k.must("DELETE", namespaced+"/persistentvolumeclaims/data-"+name, "", nil)
@@ -218,11 +231,13 @@ func rollBackTLS(k *kubelet) {
 
 	before := k.uids(operatedPods[:3]...)
 	k.finish(k.helm("rollback", "sluice", "1"), false)
-	contains(k.t, k.latest["sluice-check-rollback"].process.output(), "one revision at a time")
+	const pending = "owner=helm,name=sluice,status=pending-rollback"
+	contains(k.t, k.latest["sluice-check-rollback"].process.output(), "one revision at a time", "kubectl delete secret -l "+pending)
 	if !slices.Equal(k.uids(operatedPods[:3]...), before) {
 		k.t.Error("a refused rollback has replaced a pod")
 	}
 
+	k.must("DELETE", namespaced+"/secrets?labelSelector="+url.QueryEscape(pending), "", nil)
 	k.finish(k.helm("rollback", "sluice", "2"), true)
 	k.finish(k.helm("rollback", "sluice", "1"), true)
 	k.latest["sluice-0"].host.consume()
