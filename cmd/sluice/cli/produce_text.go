@@ -30,8 +30,12 @@ func (e *env) textInput(o *produceFlags) (io.Reader, error) {
 		}
 		return e.stdin, nil
 	}
+	var in io.Reader = bufio.NewReaderSize(e.stdin, 64<<10)
+	if o.normalize {
+		in = textfile.NewReader(in)
+	}
 	return &textReader{
-		in: bufio.NewReaderSize(e.stdin, 64<<10), normalize: o.normalize, line: 1, previous: '\n',
+		in: in, normalize: o.normalize, line: 1, previous: '\n',
 		blankIsValue: o.keyDelim == "" && strings.Count(layout, "%") <= 1,
 		warn: func(line int, finding string) {
 			e.warn("line %d of the input %s; it is sent unchanged unless you add --normalize", line, finding)
@@ -72,9 +76,9 @@ func (r *lastLineReader) Read(p []byte) (int, error) {
 }
 
 // textReader passes its input through unchanged and warns once of each kind of editor artifact. With normalize it
-// decodes the text, drops blank lines, and turns CRLF and CR into LF.
+// drops blank lines, and turns CRLF and CR into LF.
 type textReader struct {
-	in           *bufio.Reader
+	in           io.Reader
 	normalize    bool
 	blankIsValue bool
 	warn         func(line int, finding string)
@@ -86,17 +90,6 @@ type textReader struct {
 
 // Read implements io.Reader.
 func (r *textReader) Read(p []byte) (int, error) {
-	if r.normalize && !r.started {
-		r.started = true
-		head, err := r.in.Peek(1)
-		if err != nil {
-			return 0, err
-		}
-		if head[0] >= utf8.RuneSelf { // The decoder waits for three bytes, which would hold back a short first line.
-			r.in = bufio.NewReader(textfile.NewReader(r.in))
-		}
-	}
-
 	for {
 		n, err := r.in.Read(p)
 		if !r.normalize {

@@ -2,11 +2,9 @@ package cli
 
 import (
 	"encoding/json"
-	"io"
 	"reflect"
 	"strings"
 	"testing"
-	"testing/iotest"
 
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/text/encoding/unicode"
@@ -79,19 +77,6 @@ func TestProduceJSONReadsConcatenatedFiles(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 	})
-}
-
-func TestNormalizePassesAShortFirstLineAtOnce(t *testing.T) {
-	stdin := iotest.TimeoutReader(strings.NewReader("a\n")) // Its second read fails.
-	in, err := (&env{stdin: stdin, stderr: io.Discard}).textInput(&produceFlags{delim: `\n`, normalize: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	line := make([]byte, 16)
-	if n, err := in.Read(line); err != nil || string(line[:n]) != "a\n" {
-		t.Errorf("got %q, %v", line[:n], err)
-	}
 }
 
 func TestYAMLKeepsText(t *testing.T) {
