@@ -110,7 +110,7 @@ func (a *admitter) configureLocked() {
 
 	switch {
 	case a.hasPeers.Load():
-		a.machine.SetBurst(admission.Burst{Length: clusterBurst, Lasting: disabled})
+		a.machine.SetBurst(admission.Burst{Length: clusterBurst, Lasting: disabled, Stopping: a.stopping.Load()})
 	case a.stopping.Load():
 		a.machine.SetBurst(admission.Burst{Length: stoppingBurst, Lasting: true})
 	default:

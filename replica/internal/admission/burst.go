@@ -8,6 +8,9 @@ import "time"
 //
 // With 2 s on a disk of 10 MB/s, a burst of 20 MB passes. A flood starts 20 MB ahead, and from its fourth second on it
 // delays other clients no more than a load with acks=all does.
+//
+// A ticket that the followers have committed without this disk is safe, and no election waits for it. Such tickets may
+// exceed the disk's window by much more, so that one slow volume does not hold back a load that a majority can take.
 
 const (
 	// maxOneWayLog keeps a log below the 64 MiB without a commit at which its leader rejects batches.
@@ -16,6 +19,17 @@ const (
 	minEvidence = 500 * time.Millisecond
 	// A rate counts for one or two times shownFor, and until the next ticket is complete.
 	shownFor = 30 * time.Second
+
+	// trailingBursts is how many bursts of committed tickets may wait for the disk. In a cluster that is 12 s, because a
+	// shutdown must still sync them.
+	trailingBursts = 6
+	// stoppingBursts replaces it in a shutdown, which has 7 s to read the sockets, and cannot wait for a long round to end.
+	stoppingBursts = 9
+	// leastTrailingRate is in bytes per second. A disk that also serves as a follower shows only a part of its rate.
+	leastTrailingRate = 2 << 20
+	// maxEarned bounds what a steady load adds to that. On a slow volume, the rounds grow until they hold a window of each
+	// partition that the broker follows.
+	maxEarned = 96 << 20
 )
 
 // Burst is the time for which one-way tickets may exceed a window.
@@ -23,6 +37,8 @@ type Burst struct {
 	Length time.Duration
 	// Lasting means that a flood does not shorten it.
 	Lasting bool
+	// Stopping means that the broker shuts down.
+	Stopping bool
 }
 
 // flood is the time for which one-way tickets have been waiting.
@@ -58,7 +74,7 @@ func (m *Machine) burstLeft(now time.Duration) time.Duration {
 func (m *Machine) isOneWayReady(now time.Duration, t *Ticket) bool {
 	burst := m.burstLeft(now)
 	switch {
-	case !m.disk.hasRoomForOneWay(m.disk.oneWay, burst):
+	case !m.disk.hasRoomForOneWay(m.disk.oneWay-m.excused(burst), burst):
 		return false
 	case t.route == nil:
 		return true
@@ -68,6 +84,28 @@ func (m *Machine) isOneWayReady(now time.Duration, t *Ticket) bool {
 		return t.route.hasRoomForOneWay(t.Log.uncommittedBytes, burst)
 	}
 	return t.route.hasRoomForOneWay(t.route.oneWay, burst)
+}
+
+// excused returns the one-way bytes that do not count in the disk's window, because they are committed.
+func (m *Machine) excused(burst time.Duration) int64 {
+	length := trailingBursts * burst
+	if m.burst.Stopping {
+		length = stoppingBursts * m.burst.Length
+	}
+	return min(m.trailing, m.earned+max(m.disk.shown.within(length), int64(leastTrailingRate*length.Seconds())))
+}
+
+// earn lets a load that never waits trail the disk further with each tick. A flood gives that back at half the speed.
+func (m *Machine) earn(now time.Duration) {
+	step := int64(leastTrailingRate * TickEvery / time.Second)
+	switch {
+	case m.trailing == 0:
+		m.earned = 0
+	case m.flood.lasted(now) > 0:
+		m.earned = max(m.earned-step/2, 0)
+	default:
+		m.earned = min(m.earned+step, maxEarned)
+	}
 }
 
 // shownRate is the highest rate at which a resource has lately completed tickets. Each sample is a run of tickets, from the

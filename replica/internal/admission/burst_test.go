@@ -118,3 +118,52 @@ func TestModerateLoadShowsOnlyItsOwnRate(t *testing.T) {
 		t.Errorf("the flood has delayed the application by %v", p99(light))
 	}
 }
+
+// The slow broker leads a third of the load and follows the rest, which together is twice its disk's rate.
+func TestSlowVolumeDoesNotHoldBackOneWayWriters(t *testing.T) {
+	w := newWorld(1, hardware{disk: 2 * mib, sync: ms}, gp3, gp3)
+	writers := w.start(6, client{size: 16 << 10, interval: 24 * ms, oneWay: true})
+	w.run(20 * time.Second)
+
+	for i, writer := range writers {
+		if writer.waits > 0 {
+			t.Errorf("writer %d has waited %d times", i, writer.waits)
+		}
+	}
+}
+
+func TestSteadyLoadEarnsABoundedBacklog(t *testing.T) {
+	w := newWorld(1, hardware{disk: 2 * mib, sync: ms}, gp3, gp3)
+	writer := w.start(1, client{size: 256 << 10, interval: 100 * ms, oneWay: true})[0]
+	w.run(40 * time.Second)
+	if writer.waits > 0 {
+		t.Errorf("the writer has waited %d times", writer.waits)
+	}
+
+	for range 200 {
+		w.run(time.Second)
+		if p := writer.partition; p.end-p.synced[p.leader] > maxEarned+32*mib {
+			t.Fatalf("at %v the leader's disk lacks %d MiB", w.now, (p.end-p.synced[p.leader])/mib)
+		}
+	}
+}
+
+func TestFloodLeavesASlowLeaderABoundedBacklog(t *testing.T) {
+	for _, rate := range []float64{2 * mib, 16 * mib} {
+		w := newWorld(1, hardware{disk: rate, sync: ms}, gp3, gp3)
+		leader := w.brokers[0]
+		p := w.start(1, flooding)[0].partition
+
+		var backlog, longest time.Duration
+		for range 400 {
+			w.run(TickEvery)
+			backlog = seconds(float64(p.end-p.synced[leader]) / rate)
+			longest = max(longest, backlog)
+		}
+
+		t.Logf("%v MiB/s: a backlog of up to %v, at last %v", rate/mib, longest, backlog)
+		if longest > 15*time.Second || backlog > modelBurst {
+			t.Error("the flood is too far ahead of the leader's disk")
+		}
+	}
+}

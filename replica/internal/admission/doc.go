@@ -12,6 +12,7 @@
 //	M4  A log that does not commit leaves the window of its route, and a dropped log leaves both.
 //	M5  A disk counts as slow only after followers have committed several times its rate (comparison.go).
 //	M6  One-way tickets exceed a window only by what its resource has shown to complete within a Burst (burst.go).
+//	    Once they are committed, they exceed that of the disk by at most stoppingBursts and maxEarned more.
 //
 // The machine is pure: it has no clock, lock or goroutine. Times are on the caller's monotonic clock.
 package admission

@@ -67,7 +67,7 @@ func (m *Machine) Cancel(now time.Duration, t *Ticket) {
 func (m *Machine) Advance(now time.Duration, l *Log, synced, committed kafkaproto.Offset) {
 	onDisk := countUpTo(l.unsynced, synced)
 	for _, t := range l.unsynced[:onDisk] {
-		m.disk.remove(t)
+		m.leaveDisk(t)
 		m.disk.measure(now, t, m.goal(now, m.disk))
 		m.comparison.synced = max(m.comparison.synced, t.after)
 	}
@@ -83,6 +83,10 @@ func (m *Machine) Advance(now time.Duration, l *Log, synced, committed kafkaprot
 		t.route.remove(t)
 		t.route.measure(now, t, m.goal(now, t.route))
 		m.comparison.noteCommitted(now, t)
+		if t.OneWay && !t.synced {
+			t.trailing = true
+			m.trailing += t.Size
+		}
 	}
 	l.uncommitted = slices.Delete(l.uncommitted, 0, onMajority)
 
@@ -91,11 +95,19 @@ func (m *Machine) Advance(now time.Duration, l *Log, synced, committed kafkaprot
 	}
 }
 
+func (m *Machine) leaveDisk(t *Ticket) {
+	m.disk.remove(t)
+	t.synced = true
+	if t.trailing {
+		m.trailing -= t.Size
+	}
+}
+
 // Drop frees the tickets of a log that this broker cannot write any more, and grants those that wait for it.
 func (m *Machine) Drop(now time.Duration, l *Log) {
 	l.setIsolated(now, true)
 	for _, t := range l.unsynced {
-		m.disk.remove(t)
+		m.leaveDisk(t)
 	}
 	*l = Log{listed: l.listed}
 

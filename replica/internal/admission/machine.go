@@ -57,6 +57,8 @@ type Ticket struct {
 	waiting   bool    // Request has returned false, and it is not granted yet
 	granted   bool
 	light     bool
+	synced    bool // or dropped
+	trailing  bool // counted in Machine.trailing
 	class     class
 	grantedAt time.Duration
 	after     int64 // the bytes that the broker had appended then
@@ -101,6 +103,8 @@ type Machine struct {
 	comparison comparison
 	burst      Burst
 	flood      flood
+	trailing   int64 // the one-way bytes that are committed, and not synced here
+	earned     int64 // see earn
 
 	disabled    bool
 	delay       time.Duration
@@ -196,6 +200,7 @@ func (m *Machine) Tick(now time.Duration, o Observation) {
 	m.queue.tick()
 	m.isolateStuck(now)
 	m.compare(now, o)
+	m.earn(now)
 	m.force(now, func(t *Ticket) bool { return now >= t.Deadline })
 	m.grant(now)
 

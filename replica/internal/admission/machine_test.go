@@ -97,9 +97,13 @@ func (c *caller) check(t *rapid.T) {
 		hold(c.m.disk, ticket)
 		hold(ticket.route, ticket)
 	}
+	var trailing int64
 	for i := range c.logs {
 		for _, ticket := range c.logs[i].unsynced {
 			hold(c.m.disk, ticket)
+			if ticket.OneWay && ticket.route != nil && !slices.Contains(c.logs[i].uncommitted, ticket) {
+				trailing += ticket.Size
+			}
 		}
 
 		var uncommitted int64
@@ -114,6 +118,9 @@ func (c *caller) check(t *rapid.T) {
 		}
 	}
 
+	if c.m.trailing != trailing {
+		t.Fatalf("the machine counts %d of %d trailing bytes", c.m.trailing, trailing)
+	}
 	for _, w := range []*window{c.m.disk, c.m.routes[1], c.m.routes[2]} {
 		if w != nil && (w.used != held[w] || w.oneWay != oneWay[w] || slices.Min(w.light[:]) < 0 || w.limit < minLimit) {
 			t.Fatalf("the tickets have %d bytes in the window %+v", held[w], *w)
