@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -51,6 +52,12 @@ func (s *shard[In, Out]) want() {
 func (s *shard[In, Out]) refusal() error {
 	if err := s.load.err; err != nil && s.state == unloaded {
 		return err
+	}
+	// A write also fails when the leadership is lost. The pause after it is then not followed by a load.
+	if s.state == unloaded {
+		if _, err := s.r.o.Open(s.n); errors.Is(err, kerr.NotCoordinator) {
+			return err
+		}
 	}
 	return kafkaproto.Faultf(kerr.CoordinatorLoadInProgress, "%s is being loaded", s)
 }

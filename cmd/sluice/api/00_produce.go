@@ -259,7 +259,7 @@ func (op *produceOp) refuse(
 	if op.answered {
 		return
 	}
-	rp.ErrorCode, rp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
+	rp.ErrorCode, rp.ErrorMessage = retriedCode(kmsg.Produce, kafkaproto.Code(err)), kafkaproto.Message(err)
 	for _, e := range perRecord {
 		re := kmsg.NewProduceResponseTopicPartitionErrorRecord()
 		re.RelativeOffset, re.ErrorMessage = e.Index, &e.Message
@@ -290,7 +290,7 @@ func (b *Broker) appendFailed(t *Topic, partition int32, err error) {
 func (op *produceOp) committed(rp *kmsg.ProduceResponseTopicPartition, err error) {
 	op.mu.Lock()
 	if !op.answered {
-		rp.ErrorCode, rp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
+		rp.ErrorCode, rp.ErrorMessage = retriedCode(kmsg.Produce, kafkaproto.Code(err)), kafkaproto.Message(err)
 		if err != nil {
 			rp.BaseOffset = -1
 		}

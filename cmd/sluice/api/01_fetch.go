@@ -306,7 +306,7 @@ func (op *fetchOp) readOne(res *fetchResult, t *Topic, err error, left int, firs
 	} else if err == nil && res.records.Len+len(res.filtered) > 0 {
 		op.b.failures.forget(readAt(t, res.part))
 	}
-	res.code, res.remote = kafkaproto.Code(err), errors.Is(err, segment.ErrUnavailable)
+	res.code, res.remote = retriedCode(kmsg.Fetch, kafkaproto.Code(err)), errors.Is(err, segment.ErrUnavailable)
 }
 
 // asBroker reports whether who asks calls itself a broker.

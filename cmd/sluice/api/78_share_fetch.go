@@ -25,10 +25,11 @@ func (b *Broker) respondToShareFetch(r *Request, req *kmsg.ShareFetchRequest, re
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leaders.hint(t.TopicID, p.Partition, p.ErrorCode, p.AcknowledgeErrorCode)
 			if p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
 				b.shareFetchFailed(*req.GroupID, t.TopicID, p)
 			}
+			p.ErrorCode = retriedCode(kmsg.ShareFetch, p.ErrorCode)
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leaders.hint(t.TopicID, p.Partition, p.ErrorCode, p.AcknowledgeErrorCode)
 		}
 	}
 	for _, n := range leaders.endpoints(r) {

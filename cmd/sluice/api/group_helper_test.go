@@ -4,8 +4,10 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
@@ -51,6 +53,8 @@ type groupRig struct {
 	topics *groupTopics
 	mu     sync.Mutex
 	logs   map[int32]*coordtest.Log
+
+	unavailable atomic.Pointer[kerr.Error] // if set, opening a log fails with it
 }
 
 func newGroupRig(t *testing.T) *groupRig {
@@ -64,7 +68,12 @@ func newGroupRig(t *testing.T) *groupRig {
 	svc := group.New(group.Options{
 		Clock: clock.System, Logger: quiet, Config: cfg, Workers: 1,
 		Topics: func() group.Topics { return r.topics },
-		Open:   func(p int32) (coord.Log, error) { return r.log(p), nil },
+		Open: func(p int32) (coord.Log, error) {
+			if err := r.unavailable.Load(); err != nil {
+				return nil, err
+			}
+			return r.log(p), nil
+		},
 		EnsureTopic: func() error {
 			r.topics.mu.Lock()
 			defer r.topics.mu.Unlock()

@@ -120,6 +120,7 @@ func (r *Request) appendResponseHeader(dst []byte) []byte {
 func (r *Request) Respond(resp kmsg.Response) {
 	resp = r.applyHooks(resp)
 	r.noteRejection(resp)
+	useRetriedCodes(kmsg.Key(r.Key), resp)
 	if r.metering != nil {
 		r.throttleResponse(resp)
 	}

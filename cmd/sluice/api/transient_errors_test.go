@@ -1,0 +1,105 @@
+package api
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// retriedByClients lists for each API the transient errors that neither the Java client 4.3 nor librdkafka 2.16 treats as
+// final. It was read from their response handlers, which the comments name.
+func retriedByClients() map[kmsg.Key][]*kerr.Error {
+	moved := []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorNotAvailable}
+	coordinator := append(slices.Clone(moved), kerr.CoordinatorLoadInProgress)
+	commit := append(slices.Clone(coordinator), kerr.RequestTimedOut)
+	transaction := append(slices.Clone(coordinator), kerr.ConcurrentTransactions)
+	fetch := []*kerr.Error{
+		kerr.NotLeaderForPartition, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.OffsetNotAvailable, kerr.KafkaStorageError,
+	}
+	lookup := append(slices.Clone(fetch), kerr.LeaderNotAvailable, kerr.RequestTimedOut)
+
+	return map[kmsg.Key][]*kerr.Error{
+		// TransactionManager.canRetry, and rd_kafka_handle_Produce_error.
+		kmsg.Produce: {
+			kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend,
+			kerr.KafkaStorageError, kerr.RequestTimedOut,
+		},
+		// FetchCollector and ShareFetchCollector, and rdkafka_fetcher.c.
+		kmsg.Fetch:      fetch,
+		kmsg.ShareFetch: fetch,
+		// OffsetFetcherUtils and OffsetsForLeaderEpochUtils, and rdkafka_request.c and rdkafka_offset.c.
+		kmsg.ListOffsets:          lookup,
+		kmsg.OffsetForLeaderEpoch: lookup,
+		// AbstractCoordinator, and rdkafka_cgrp.c.
+		kmsg.FindCoordinator: coordinator,
+		kmsg.JoinGroup:       coordinator,
+		kmsg.SyncGroup:       append(slices.Clone(moved), kerr.RebalanceInProgress),
+		kmsg.Heartbeat:       moved,
+		kmsg.LeaveGroup:      coordinator,
+		// AbstractHeartbeatRequestManager and StreamsGroupHeartbeatRequestManager, and rdkafka_cgrp.c.
+		kmsg.ConsumerGroupHeartbeat: coordinator,
+		kmsg.ShareGroupHeartbeat:    coordinator,
+		kmsg.StreamsGroupHeartbeat:  coordinator,
+		// ConsumerCoordinator and CommitRequestManager, and rdkafka_request.c. Java before 3.9 retries less for OffsetFetch.
+		// librdkafka reports NOT_COORDINATOR there, but no other error makes a client look for the new coordinator.
+		kmsg.OffsetCommit: commit,
+		kmsg.OffsetFetch:  {kerr.NotCoordinator, kerr.CoordinatorLoadInProgress},
+		// TransactionManager, and rdkafka_txnmgr.c and rdkafka_idempotence.c.
+		kmsg.InitProducerID:     transaction,
+		kmsg.AddPartitionsToTxn: transaction,
+		kmsg.AddOffsetsToTxn:    transaction,
+		kmsg.EndTxn:             transaction,
+		kmsg.TxnOffsetCommit:    commit,
+		// KafkaAdminClient and its handlers.
+		kmsg.DescribeGroups:        coordinator,
+		kmsg.ConsumerGroupDescribe: coordinator,
+		kmsg.ShareGroupDescribe:    coordinator,
+		kmsg.StreamsGroupDescribe:  coordinator,
+		kmsg.DescribeTransactions:  coordinator,
+		kmsg.ListGroups:            {kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress},
+		kmsg.ListTransactions:      {kerr.CoordinatorLoadInProgress},
+	}
+}
+
+func TestClientsRetryEveryTransientError(t *testing.T) {
+	clients := retriedByClients()
+	if len(clients) != len(retryRules) {
+		t.Errorf("%d APIs have a rule, and %d were compared with the clients", len(retryRules), len(clients))
+	}
+
+	for key, retried := range clients {
+		for _, cause := range transientErrors {
+			if sent := kerr.TypedErrorForCode(retriedCode(key, cause.Code)); !slices.Contains(retried, sent) {
+				t.Errorf("%s returns %s for %s, which a client does not retry", key.Name(), sent.Message, cause.Message)
+			}
+		}
+
+		for _, kept := range []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.UnknownTopicOrPartition, kerr.CorruptMessage} {
+			wantCode(t, key.Name(), retriedCode(key, kept.Code), kept)
+		}
+	}
+}
+
+func TestGroupRequestsAreRetriedWhileTheCoordinatorIsUnavailable(t *testing.T) {
+	for _, cause := range transientErrors {
+		r := newGroupRig(t)
+		r.unavailable.Store(cause)
+		c := r.dial()
+		check := func(key kmsg.Key, code int16) {
+			t.Helper()
+			if sent := kerr.TypedErrorForCode(code); !slices.Contains(retriedByClients()[key], sent) {
+				t.Errorf("%s returns %v for %s, which a client does not retry", key.Name(), sent, cause.Message)
+			}
+		}
+
+		check(kmsg.JoinGroup, ask[*kmsg.JoinGroupResponse](c, joinRequest("g"), 3).ErrorCode)
+		check(kmsg.SyncGroup, ask[*kmsg.SyncGroupResponse](c, syncRequest("g", "m", 1), 3).ErrorCode)
+
+		commit := kmsg.NewPtrOffsetCommitRequest()
+		commit.Group = "g"
+		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
+		check(kmsg.OffsetCommit, ask[*kmsg.OffsetCommitResponse](c, commit, 8).Topics[0].Partitions[0].ErrorCode)
+	}
+}
