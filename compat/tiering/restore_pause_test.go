@@ -4,6 +4,7 @@ package tiering
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -70,7 +71,7 @@ func (r *rig) pauseThroughKills(voters []*cluster.Broker) {
 	r.Sluice("topic restore unwanted --dry-run")
 
 	cleared := r.Problem("purges_paused")
-	r.Expect(0, "withdrawn from the pause\n.*stay paused for the restore of another topic", "topic restore unwanted --cancel")
+	r.Expect(3, "no restore is creating", "topic restore unwanted --cancel")
 	r.Expect(0, "have resumed", resumePurges)
 	cleared()
 	r.awaitPurged(unwanted)
@@ -88,7 +89,7 @@ func TestEraseCheckNamesThePause(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		r.Expect(1, `ada +0 +bucket .*purges are paused .* `+resumePurges, "topic erase people ada --check")
 
-		r.Expect(0, "have resumed", "topic restore other --cancel")
+		r.Expect(0, "have resumed", resumePurges)
 		r.Await("no value of 1 key", "topic erase people ada --check")
 		if files := r.filesWith("secret"); len(files) > 0 {
 			t.Errorf("the value is still in %v", files)
@@ -117,5 +118,61 @@ func TestMistypedRestoreKeepsTheObjects(t *testing.T) {
 		r.Expect(0, "warning: the purges are paused", "remote prune --dry-run --topic-id="+id.String())
 		r.Sluice("topic restore orders --yes")
 		r.Holds("orders", 0, 10)
+	})
+}
+
+// The first restore is from a backup that is too late, and has finished under another name.
+func TestCancellingATopicKeepsThePause(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, shortDelay, tieredByDefault)
+		r.Produce("orders", 0, 10)
+		r.awaitBackedUp(map[string]int64{"orders-0": 10})
+		_, before := r.mistake("topic trim orders --to end --yes")
+		time.Sleep(5 * time.Second)
+		r.Sluice("topic restore orders --as wrong --yes --backup " + time.Now().UTC().Format(time.RFC3339))
+
+		r.Expect(3, "no restore is creating", "topic restore orders --cancel --yes")
+		r.Expect(4, "has finished", "topic restore orders --as wrong --cancel")
+		time.Sleep(time.Minute)
+
+		r.Sluice("topic restore orders --as right --yes --backup " + before)
+		r.Holds("right", 0, 10)
+	})
+}
+
+func TestDryRunPausesOnlyForLostRecords(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, keepObjects, tieredByDefault, "log.cleaner.backoff.ms=500", "sluice.wal.max.bytes=0")
+		r.Sluice("topic create state erased -p 1" + quickErasure + "1000")
+		for _, topic := range []string{"clicks", "trimmed", "deleted", "recreated", "untiered"} {
+			r.Produce(topic, 0, 5)
+		}
+		r.Sluice("produce -K : state", "ada:stays")
+		r.Sluice("produce -K : erased", "ada:secret", "bob:stays")
+		r.awaitBackedUp(map[string]int64{
+			"clicks-0": 5, "trimmed-0": 5, "deleted-0": 5, "recreated-0": 5, "untiered-0": 5, "state-0": 1, "erased-0": 2,
+		})
+
+		r.Produce("clicks", 5, 10)
+		r.Sluice("topic erase --yes erased ada")
+		r.Sluice("topic delete deleted recreated --yes")
+		r.Sluice("topic create recreated")
+		r.Sluice("topic alter untiered --yes -c remote.storage.enable=false -c remote.log.delete.on.disable=true")
+		time.Sleep(30 * time.Second)
+
+		backup := strconv.FormatInt(r.plan().Backup.Sequence, 10)
+		for _, words := range []string{"clicks state", "clicks --as copy --backup " + backup} {
+			r.Expect(0, "has not paused the purges", "topic restore --dry-run "+words)
+		}
+		r.Expect(3, "no backup has", "topic restore --dry-run unknown")
+		time.Sleep(15 * time.Second)
+		if health := r.Try("cluster health -o json"); strings.Contains(health.Stdout, "purges_paused") {
+			t.Errorf("the dry runs have paused the purges: %s", health.Stdout)
+		}
+
+		r.Sluice("topic trim trimmed --to 2 --yes")
+		for _, topic := range []string{"trimmed", "deleted", "recreated", "erased", "untiered"} {
+			r.Expect(0, "paused until", "topic restore --dry-run "+topic)
+		}
 	})
 }

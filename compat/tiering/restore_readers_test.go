@@ -29,14 +29,14 @@ func startWithACLs(t *testing.T, settings ...string) (*rig, *site.Issuer) {
 func TestCopyHasNoMoreReadersThanItsOriginal(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r, issuer := startWithACLs(t)
-		r.Sluice("acl create --principal alice --principal bob --operation read --topic *")
+		r.Sluice("acl create --principal alice --principal bob --operation all --topic *")
 		r.Sluice("acl create --principal bob --operation all --deny --topic payroll")
 		r.Sluice("acl create --principal carol --operation read --topic payroll- --prefixed")
 		r.Produce("payroll", 0, 3)
 		r.awaitBackedUp(map[string]int64{"payroll-0": 3})
 		_, before := r.mistake("topic trim payroll --to end --yes")
 
-		const closed = `changed: ACLs that close the new topic .*Deny Read for "User:bob" from "\*", Deny Read for "User:carol"`
+		const closed = `changed: ACLs that close the new topic .*Deny All for "User:bob" from "\*", Deny Read for "User:carol"`
 		line := "topic restore payroll --as payroll-restored --backup " + before
 		r.Expect(0, closed, line+" --dry-run")
 		if acls := r.Sluice("acl list"); strings.Contains(acls, "payroll-restored") {
@@ -47,6 +47,10 @@ func TestCopyHasNoMoreReadersThanItsOriginal(t *testing.T) {
 		r.As(issuer, "alice").Holds("payroll-restored", 0, 3)
 		for _, user := range []string{"bob", "carol"} {
 			r.As(issuer, user).Expect(5, "", "consume -e payroll-restored")
+		}
+		r.As(issuer, "bob").Expect(5, "", "topic delete payroll-restored --yes")
+		if got := r.As(issuer, "bob").Try("produce payroll-restored", "forged"); got.Status != 5 {
+			t.Errorf("bob is not denied to write: %+v", got)
 		}
 		r.Sluice("acl delete --principal carol --topic payroll-restored --yes")
 		r.As(issuer, "carol").Holds("payroll-restored", 0, 3)
@@ -108,7 +112,7 @@ func TestRestoreClosesAViewThatItsSourceOutlived(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r, issuer := startWithACLs(t)
 		r.Sluice("acl create --principal alice --operation read --topic *")
-		r.Sluice("acl create --principal bob --operation read --topic report")
+		r.Sluice("acl create --principal bob --operation read --topic report --prefixed")
 		r.Produce("pay", 0, 3)
 		r.Sluice("topic create report -c view.source=pay -c view.filter=offset>=0")
 		r.awaitBackedUp(map[string]int64{"pay-0": 3})
@@ -219,7 +223,7 @@ func TestRestoreKeepsARestrictionFromAfterTheBackup(t *testing.T) {
 // The chosen backup and the cluster both have bob's grant, but he could not read the last uploads.
 func TestRestoreKeepsARevocationThatASuccessorHides(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		const grant = "acl create --principal bob --operation read --topic pay"
+		const grant = "acl create --principal bob --operation read --topic pay --prefixed"
 		r, issuer := startWithACLs(t)
 		r.Sluice(grant)
 		r.Produce("pay", 0, 3)
@@ -258,7 +262,7 @@ func TestRestoreClosesANameToTheReadersOfAnUntieredSuccessor(t *testing.T) {
 
 				r.Sluice("topic create -c remote.storage.enable=false " + name)
 				r.Sluice("acl create --principal alice --operation read --topic *")
-				r.Sluice("acl create --principal bob --operation read --topic " + name)
+				r.Sluice("acl create --principal bob --operation read --prefixed --topic " + name)
 				r.Produce("other", 0, 1)
 				r.awaitBackedUp(map[string]int64{"other-0": 1})
 				r.Sluice("topic delete --yes " + name)
@@ -269,4 +273,33 @@ func TestRestoreClosesANameToTheReadersOfAnUntieredSuccessor(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A tool deletes alice's ACL and then her topic, and creates both again. The last backup also denies everyone to write.
+func TestRestoreDeniesNobodyALiteralGrant(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const grant = "acl create --principal alice --operation read,write --topic orders"
+		r, issuer := startWithACLs(t)
+		r.Sluice(grant)
+		r.Sluice("acl create --principal bob --operation write --topic *")
+		r.Produce("orders", 0, 3)
+		r.Sluice("acl delete --principal alice --topic orders --yes")
+		r.Sluice("acl create --principal User:* --operation write --deny --topic orders")
+		r.awaitBackedUp(map[string]int64{"orders-0": 3})
+		r.Sluice("topic delete orders --yes")
+		r.Sluice("acl delete --principal User:* --topic orders --yes")
+
+		r.Sluice("topic create orders")
+		r.Sluice(grant)
+		r.Produce("other", 0, 1)
+		r.awaitBackedUp(map[string]int64{"other-0": 1})
+		r.Sluice("topic delete orders --yes")
+
+		r.Expect(0, `changed: ACLs of the new name that stay in force.*Allow "User:alice"`, "topic restore orders --yes")
+		r.As(issuer, "alice").Produce("orders", 3, 4)
+		if got := r.As(issuer, "bob").Try("produce orders", "forged"); got.Status != 5 {
+			t.Errorf("bob is not denied to write: %+v", got)
+		}
+		r.As(issuer, "alice").Holds("orders", 0, 4)
+	})
 }

@@ -167,3 +167,36 @@ func TestTopicRestoreListsEveryPartition(t *testing.T) {
 		}
 	})
 }
+
+// The application creates its queue again, and with it another dead-letter topic.
+func TestTopicRestoreAccountsForOldDeadLetters(t *testing.T) {
+	for name, flags := range map[string]string{"beside the new queue": " --as jobs-restored", "in its place": "", "both named": " dlq.jobs --suffix=-restored"} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				r := start(t, 1, keepObjects, tieredByDefault)
+				r.Sluice("queue create jobs -p 1")
+				r.Produce("jobs", 0, 5)
+				r.Sluice("consume jobs --share -g jobs --ack reject -n 2")
+				r.awaitBackedUp(map[string]int64{"jobs-0": 5, "dlq.jobs-0": 2})
+				r.mistake("queue delete jobs --force --yes")
+				r.Sluice("queue create jobs -p 1")
+				r.Expect(4, "--suffix for several topics", "topic restore jobs dlq.jobs --yes")
+				if flags == "" {
+					r.Sluice("topic delete jobs --yes")
+				}
+
+				advice := regexp.MustCompile(`not restored: the dead-letter topic dlq.jobs: .* run sluice (.*)`)
+				if name == "both named" {
+					if out := r.Sluice("topic restore jobs --yes" + flags); strings.Contains(out, "dead-letter") {
+						t.Errorf("the dead letters are restored, but the output is:\n%s", out)
+					}
+				} else {
+					r.Expect(0, advice.String(), "topic restore jobs --dry-run"+flags)
+					out := r.Expect(0, advice.String(), "topic restore jobs --yes"+flags)
+					r.Sluice(advice.FindStringSubmatch(out)[1] + " --yes")
+				}
+				r.Holds("dlq.jobs-restored", 0, 2)
+			})
+		})
+	}
+}

@@ -131,7 +131,7 @@ func TestTopicRestoreCanBeCancelled(t *testing.T) {
 		r.Must(first.Start())
 		r.Poll("a copy", func() bool { return len(r.objects(".data")) > len(objects) })
 		bubble.SetDisk(r.Brokers[0], bytesIn(t, r.Brokers[0].DataDir())+1_500_000, 0)
-		r.Expect(0, "cancelled.*unless you repeat(?s).*paused until", "topic restore state --cancel")
+		r.Expect(0, "cancelled(?s).*paused until", "topic restore state --cancel")
 		r.startRestore(earlier, restore.Loading)
 		r.Expect(4, "with other options", "topic restore state --yes")
 		if status := first.ExitCode(); status != 3 {

@@ -169,7 +169,7 @@ func TestTopicRestoreOnlyAdds(t *testing.T) {
 		r.awaitBackedUp(map[string]int64{"trimmed-0": 110, "recreated-0": 50})
 		objects := r.objects(".data")
 
-		r.Expect(4, "was not deleted; pass --as", "topic restore trimmed --yes")
+		r.Expect(4, "was not deleted; pass .* --as", "topic restore trimmed --yes")
 		r.Expect(4, "exists.* --as", "topic restore trimmed --yes --backup "+before)
 		r.Expect(4, "exists.* --as", "topic restore recreated --yes")
 		r.Expect(0, "(?s)deleted +intact +100 .*topic recreated exists", "topic restore recreated --dry-run")

@@ -26,3 +26,16 @@ func TestTopicRestoreBeforeAnUpgrade(t *testing.T) {
 	s.Expect(0, "warning: .*does not close a copy", "topic restore orders --as copy --yes")
 	s.Expect(1, "finish the upgrade first", "topic restore --cancel --yes")
 }
+
+// Release 0.12 ends the pause of a topic without a running restore, unless the cancellation names another hold.
+func TestCancellingATopicKeepsThePauseBeforeAnUpgrade(t *testing.T) {
+	t.Parallel()
+	s := site.New(t, 1, cluster.Options{Binary: release(t, 12), Overrides: []string{
+		"sluice.remote.url=file://" + t.TempDir(), "sluice.remote.owner.interval.ms=1000", "sluice.http.listeners=",
+	}})
+	s.Start()
+
+	s.Expect(3, "paused until", "topic restore orders --dry-run")
+	s.Expect(3, "no restore is creating", "topic restore orders --cancel")
+	s.Await("purges_paused", "cluster health -o json")
+}

@@ -140,7 +140,7 @@ func (r *Request) denyByAlias(s *Set) (deny *Binding) {
 }
 
 func (e *entry) matches(op Operation, addr netip.Addr) bool {
-	covers := e.Operation == All || e.Operation == op || (e.Permission == Allow && e.Operation.implies(op))
+	covers := e.Operation == All || e.Operation == op || (e.Permission == Allow && e.Operation.Implies(op))
 	return covers && (e.Host == Wildcard || e.hosts.Contains(addr))
 }
 

@@ -30,8 +30,8 @@ func (o Operation) String() string {
 		"DescribeConfigs", "AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit")
 }
 
-// implies reports whether allowing o also allows a different operation.
-func (o Operation) implies(other Operation) bool {
+// Implies reports whether allowing o also allows a different operation.
+func (o Operation) Implies(other Operation) bool {
 	return other == Describe && (o == Read || o == Write || o == Delete || o == Alter) ||
 		other == DescribeConfigs && o == AlterConfigs
 }

@@ -51,8 +51,10 @@ type Request struct {
 	TopicID string `json:"topic_id,omitempty"`
 	// NoPositions restores a topic without the positions of its groups.
 	NoPositions bool `json:"no_positions,omitempty"`
-	// Hold is that of an earlier Report. ReleaseTopic then leaves a hold that another command has renewed.
+	// Hold is NoHold in a CancelTopic with a topic. A broker of release 0.12 otherwise ends the pause if no restore is running.
 	Hold int64 `json:"hold,omitempty"`
+	// DryRun makes PlanTopic pause the purges only if the bucket may have deleted records of the topic.
+	DryRun bool `json:"dry_run,omitempty"`
 	// WithDeadLetters tells PlanTopic that the client also restores the DeadLetters of the Report.
 	WithDeadLetters bool `json:"with_dead_letters,omitempty"`
 }
@@ -78,12 +80,9 @@ type Report struct {
 	// Choices are the result of a PlanTopic that names no backup, newest first. If none of them precedes a deletion of
 	// the topic, or if its name is taken, the report has nothing else.
 	Choices []Choice `json:"choices,omitempty"`
-	// Hold is the version of the hold that HoldTopic has created on a broker of release 0.11. Later ones leave it 0.
-	Hold int64 `json:"hold,omitempty"`
 	// PausedUntilMs is the earliest time at which the purges resume, if the request has paused them.
 	PausedUntilMs int64 `json:"paused_until_ms,omitempty"`
-	// Released is true if CancelTopic has found no restore to undo, and has withdrawn requests from the pause.
-	// StillPaused is true if those for another topic keep it.
+	// Released is true if CancelTopic has ended the pause. StillPaused is true if a concurrent request has renewed it.
 	Released    bool `json:"released,omitempty"`
 	StillPaused bool `json:"still_paused,omitempty"`
 	// DeadLetters are the missing dead-letter topics of a plan's queues, and Groups the groups that get positions.

@@ -1,7 +1,7 @@
 package restore
 
 // The actions for one topic of a running cluster. They need feature level 12, and an older broker rejects them.
-// PlanTopic, StartTopic and HoldTopic pause the purges of deleted records for an hour, also if they fail.
+// PlanTopic, StartTopic and HoldTopic pause the purges of deleted records for an hour, also if they fail; see Request.DryRun.
 const (
 	// PlanTopic reads the bucket, checks the client's permissions and creates nothing.
 	PlanTopic Action = "plan-topic"
@@ -9,18 +9,19 @@ const (
 	StartTopic Action = "start-topic"
 	// DescribeTopic returns the status of a restore that has started.
 	DescribeTopic Action = "describe-topic"
-	// CancelTopic undoes a restore that has not finished, and leaves the pause. Without such a restore it is ReleaseTopic.
+	// CancelTopic undoes a restore that has not finished, and leaves the pause.
 	// Without a topic it ends the pause for all topics.
 	CancelTopic Action = "cancel-topic"
 	// HoldTopic only pauses the purges. It reads nothing from the bucket.
 	HoldTopic Action = "hold-topic"
-	// ReleaseTopic withdraws the topic's requests from the pause, and leaves a restore that has started.
-	ReleaseTopic Action = "release-topic"
 )
+
+// NoHold is a Request.Hold that no hold has.
+const NoHold = -1
 
 // ForTopic reports whether an action concerns one topic.
 func (a Action) ForTopic() bool {
-	return a == PlanTopic || a == StartTopic || a == DescribeTopic || a == CancelTopic || a == HoldTopic || a == ReleaseTopic
+	return a == PlanTopic || a == StartTopic || a == DescribeTopic || a == CancelTopic || a == HoldTopic
 }
 
 // MaxChoicePartitions is how many partitions a Choice describes.

@@ -40,8 +40,10 @@ func (b *Broker) restoreCluster(r *Request) {
 				}
 			case restore.HoldTopic:
 				r.changed(acl.Topic(req.Topic), kafkaproto.Code(err), "keep the objects for a restore")
-			case restore.ReleaseTopic:
-				r.changed(acl.Topic(req.Topic), kafkaproto.Code(err), "stop keeping the objects for a restore")
+			case restore.PlanTopic:
+				if req.DryRun && resp.PausedUntilMs != 0 {
+					r.changed(acl.Topic(req.Topic), 0, "keep the objects for a restore")
+				}
 			default: // the other actions change nothing
 			}
 		}

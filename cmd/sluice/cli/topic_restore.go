@@ -23,7 +23,7 @@ import (
 const shownRanges = 3
 
 const (
-	chooseBackup = "topic %s exists; choose a backup from before the mistake, and pass it with --backup and --as"
+	chooseBackup = "topic %s exists; choose a backup from before the mistake, and pass it with --backup, and another name with --as, or with --suffix for several topics"
 	resumePurges = "sluice topic restore --cancel --yes"
 	notPaused    = "%w; this command has not paused the purges"
 )
@@ -42,21 +42,21 @@ func (e *env) topicRestoreCommand() *cobra.Command {
 		Long: `Creates topics from the bucket, with the offsets, settings and group positions of a backup. A queue brings its dead
 letters. It changes no existing topic, so a name that is taken needs --as or --suffix.
 
-Run it within sluice.remote.delete.delay.ms of the mistake. Even a dry run or a failure pauses the purges of all deleted
-records, until an hour after the last request or restore. The cluster continues if this command is interrupted; repeat
-it to see the progress or the result.
+Run it within sluice.remote.delete.delay.ms of the mistake. Even a failure, or a dry run that finds records to bring
+back, pauses the purges of all deleted records, until an hour after the last request or restore. The cluster continues
+if this command is interrupted; repeat it to see the progress or the result.
 
 The default backup is the newest one from before the topic's deletion. For a topic that still exists, --dry-run lists
 the backups with the offsets that each brings back.
 
 Under a new name, the groups keep their positions in the live topic, and get those of the backup in the new one.
-ACLs close the new topic to those who may not read the old one.
+The new topic gets the old one's Deny ACLs, and no further readers except by a literal Allow on its name.
 Retention and compaction of the new topic wait until you set its sluice.cleanup.suspended to false.
 See "sluice docs backup-and-migration/backup".`,
 		Example: `  sluice topic restore orders payments --yes
   sluice topic restore orders --dry-run
   sluice topic restore orders --backup 2026-12-27T09:15:00Z --as orders-restored
-  sluice topic restore orders --cancel   # undo its running restore
+  sluice topic restore orders --cancel   # undo its running restore, and keep the pause
   sluice topic restore --cancel          # resume the purges of all topics, after a prompt`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if o.cancel {
@@ -70,13 +70,13 @@ See "sluice docs backup-and-migration/backup".`,
 
 	f := cmd.Flags()
 	f.BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt")
-	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be restored, and only pause the purges")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be restored, and only pause the purges, unless the topic has lost nothing")
 	f.StringVar(&o.backup, "backup", "", "use the backup with this number, or the last one until this time; -10m needs --dry-run")
 	f.StringVar(&o.req.As, "as", "", "give the restored topic this name")
 	f.StringVar(&o.suffix, "suffix", "", "name each restored topic like the old one, followed by this text")
 	f.BoolVar(&o.req.NoPositions, "no-positions", false, "under a new name, give no group a position in the new topic")
 	f.BoolVar(&o.req.AcceptLoss, "accept-loss", false, "continue although uploaded objects are missing or corrupt")
-	f.BoolVar(&o.cancel, "cancel", false, "undo a restore that has not finished; if there is none, resume the purges")
+	f.BoolVar(&o.cancel, "cancel", false, "undo a restore that has not finished; without a topic, resume the purges")
 	outputFlag(cmd, &o.form, formTable)
 
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return fmt.Errorf(notPaused, flagError(cmd, err)) })
@@ -163,8 +163,10 @@ func (e *env) endPause(yes bool) error {
 	return e.adminFor(0, func(_ context.Context, c *client) error {
 		report, err := e.restoreRequest(c, restore.Request{Action: restore.CancelTopic})
 		switch {
+		case err == nil && report.StillPaused:
+			e.say("the purges stay paused, because another request has just paused them again; to resume them, run %q", resumePurges)
 		case err == nil:
-			e.sayCancelled(report)
+			e.say("the purges of deleted records have resumed, except for the objects that a running restore needs")
 		case codeOf(err) == exitUsage || strings.Contains(err.Error(), "Topic name is invalid"): // Release 0.11 rejects the empty name.
 			return failf(exitFailed, "--cancel without a topic needs brokers of release 0.12 or later; finish the upgrade first")
 		}
@@ -195,6 +197,7 @@ func (o *topicRestoreFlags) topics(names []string) (all []*restoredTopic, err er
 	for n, name := range names {
 		req := o.req
 		req.Topic = name
+		req.DryRun = o.dryRun
 		if o.suffix != "" {
 			req.As = name + o.suffix
 		}
@@ -214,39 +217,21 @@ func (o *topicRestoreFlags) topics(names []string) (all []*restoredTopic, err er
 }
 
 func (e *env) cancelTopicRestores(c *client, topics []*restoredTopic) (failures error) {
-	var last restore.Report
+	var pausedUntilMs int64
 	for _, t := range topics {
+		t.req.Hold = restore.NoHold
 		report, err := e.topicRestoreRequest(c, t.req, restore.CancelTopic)
 		if err != nil {
 			failures = errors.Join(failures, err)
 			continue
 		}
 
-		switch {
-		case report.Released:
-			e.say("no restore of topic %s is running, so its requests were withdrawn from the pause", t.req.Topic)
-		case report.PausedUntilMs != 0:
-			e.say("cancelled the restore of topic %s; its objects stay for another one, unless you repeat this command", t.Name)
-		default:
-			e.say("cancelled the restore of topic %s", t.Name)
-		}
-		last = report
+		e.say("cancelled the restore of topic %s", t.Name)
+		pausedUntilMs = report.PausedUntilMs
 	}
 
-	e.sayCancelled(last)
+	e.sayPause(pausedUntilMs)
 	return failures
-}
-
-// sayCancelled says what a cancellation has left of the pause.
-func (e *env) sayCancelled(last restore.Report) {
-	switch {
-	case last.StillPaused:
-		e.say("the purges stay paused for the restore of another topic; to resume them, run %q", resumePurges)
-	case last.Released:
-		e.say("the purges of deleted records have resumed, except for the objects that a running restore needs")
-	default:
-		e.sayPause(last.PausedUntilMs)
-	}
 }
 
 // sayPause takes 0 if no broker has reported a pause.

@@ -47,20 +47,18 @@ type restoreRun struct {
 func (r *restoreRun) run() error {
 	defer func() { r.e.sayPause(r.pausedUntilMs) }()
 
+	if r.o.dryRun {
+		return r.dryRun()
+	}
+
 	for _, t := range r.named {
 		_, t.err = r.request(t, restore.HoldTopic)
-		if t.err != nil && (codeOf(t.err) == exitUnreachable || r.e.ctx.Err() != nil) {
+		if r.stopsAll(t.err) {
 			return t.err
-		}
-		if r.o.dryRun { // The plan repeats any error that concerns it.
-			t.err = nil
 		}
 	}
 	for _, t := range r.pending() {
 		r.plan(t)
-	}
-	if r.o.dryRun {
-		return r.finish()
 	}
 
 	if err := r.confirm(); err != nil {
@@ -75,6 +73,26 @@ func (r *restoreRun) run() error {
 	return r.finish()
 }
 
+// dryRun leaves the pause to the plans, which know whether there is anything to keep.
+func (r *restoreRun) dryRun() error {
+	for _, t := range r.named {
+		r.plan(t)
+		if r.stopsAll(t.err) {
+			return t.err
+		}
+	}
+
+	err := r.finish()
+	if r.pausedUntilMs == 0 && err == nil {
+		r.e.say("this dry run has not paused the purges")
+	}
+	return err
+}
+
+func (r *restoreRun) stopsAll(err error) bool {
+	return err != nil && (codeOf(err) == exitUnreachable || r.e.ctx.Err() != nil)
+}
+
 // pending returns the topics that have not failed. Dead letters precede their queue, whose restore then knows of them.
 func (r *restoreRun) pending() (all []*restoredTopic) {
 	var letters []string
@@ -85,7 +103,9 @@ func (r *restoreRun) pending() (all []*restoredTopic) {
 		}
 	}
 
-	slices.SortStableFunc(all, func(a, b *restoredTopic) int { return slices.Index(letters, b.Name) - slices.Index(letters, a.Name) })
+	slices.SortStableFunc(all, func(a, b *restoredTopic) int {
+		return slices.Index(letters, b.req.Topic) - slices.Index(letters, a.req.Topic)
+	})
 	return slices.DeleteFunc(all, func(t *restoredTopic) bool { return t.err != nil })
 }
 
@@ -111,14 +131,28 @@ func (r *restoreRun) plan(t *restoredTopic) {
 			continue
 		}
 
-		letters := newRestoredTopic(restore.Request{Topic: name, Backup: t.req.Backup, TimeMs: t.req.TimeMs, AcceptLoss: t.req.AcceptLoss})
-		letters.Report, letters.err = r.request(letters, restore.PlanTopic)
+		letters := r.planLetters(t, name)
 		if letters.err != nil && !r.o.yes && !r.o.dryRun { // The result lists it, but the prompt comes first.
 			r.e.warn("the dead-letter topic %s cannot be restored: %v", name, letters.err)
 		}
 		r.warnOfMembers(letters)
 		t.Letters = append(t.Letters, letters)
 	}
+}
+
+// planLetters plans a queue's dead-letter topic under its old name. If that is taken, its error has the command for a copy.
+func (r *restoreRun) planLetters(queue *restoredTopic, name string) *restoredTopic {
+	letters := newRestoredTopic(restore.Request{
+		Topic: name, Backup: queue.req.Backup, TimeMs: queue.req.TimeMs, AcceptLoss: queue.req.AcceptLoss, DryRun: queue.req.DryRun,
+	})
+	letters.Report, letters.err = r.request(letters, restore.PlanTopic)
+
+	unplanned := letters.err != nil || letters.Backup.Sequence == 0 || letters.Stage == restore.Done
+	if _, exists := r.ends(name); unplanned && exists {
+		command := fmt.Sprintf("sluice topic restore %s --backup %d --as %s-restored", name, queue.Backup.Sequence, name)
+		letters.err = failf(exitConflict, "another topic has its name, so run %s", command)
+	}
+	return letters
 }
 
 // warnOfMembers names the groups whose consumers may have read further than the restored end.
@@ -297,14 +331,18 @@ func (r *restoreRun) failures() (all error) {
 
 // isEmpty reports whether a topic exists, and has never had a record.
 func (r *restoreRun) isEmpty(topic string) bool {
+	sum, exists := r.ends(topic)
+	return exists && sum == 0
+}
+
+// ends adds the end offsets of a topic that is known to exist.
+func (r *restoreRun) ends(topic string) (sum int64, exists bool) {
 	ctx, cancel := service.Optional(r.e.ctx)
 	defer cancel()
 
 	spans, err := offsets.Resolve(ctx, r.c.service(), offsets.Query{Topics: []string{topic}})
 	for _, span := range spans {
-		if span.End > 0 {
-			return false
-		}
+		sum += span.End
 	}
-	return err == nil && len(spans) > 0
+	return sum, err == nil && len(spans) > 0
 }

@@ -8,23 +8,25 @@ import (
 )
 
 // ClosingACLs returns the ACLs that a copy of a topic needs under a name, so that no login may read the copy unless it may
-// read the original, now and by each of the earlier ACLs. Every ACL is for that name alone.
+// read the original, now and by each of the earlier ACLs. A Deny on the original covers the same operations on the copy.
+// Every ACL is for that name alone.
+//
+// A literal Allow on the name is an administrator's decision about it, so its principal is not denied what it allows.
+// kept are those that have thus prevented a Deny.
 //
 // The groups of users are not known, and a Deny has no exceptions. So the ACLs can also close the copy to a reader of the
 // original: one who reads that through another principal, or from fewer hosts.
-func (a *Authorizer) ClosingACLs(original, name string, earlier ...*acl.Set) []acl.Binding {
+func (a *Authorizer) ClosingACLs(original, name string, earlier ...*acl.Set) (closing, kept []acl.Binding) {
 	policy, set := a.current()
-	ofCopy := topicACLs(set, name)
+	c := closer{policy: policy, name: name, existing: topicACLs(set, name)}
 
-	closing := closeCopy(policy, topicACLs(set, original), ofCopy, name)
-	if a == nil {
-		return closing
+	c.closeTo(topicACLs(set, original))
+	if a != nil {
+		for _, then := range earlier {
+			c.closeTo(topicACLs(then, original))
+		}
 	}
-
-	for _, then := range earlier {
-		closing = append(closing, closeCopy(policy, topicACLs(then, original), slices.Concat(ofCopy, closing), name)...)
-	}
-	return closing
+	return c.closing, c.kept
 }
 
 // DeletedACLs returns the earlier ACLs of a topic that no longer exist. It returns none unless ACLs are enforced.
@@ -49,49 +51,111 @@ func (a *Authorizer) LaterGrants(topic string, earlier *acl.Set) []acl.Binding {
 	return slices.DeleteFunc(reading(topicACLs(set, topic), acl.Allow), func(b acl.Binding) bool { return slices.Contains(then, b) })
 }
 
-func closeCopy(policy acl.Policy, ofOriginal, ofCopy []acl.Binding, name string) (closing []acl.Binding) {
-	add := func(b acl.Binding) {
-		b.Pattern = acl.Literal
-		b.Name = name
-		if !slices.Contains(closing, b) {
-			closing = append(closing, b)
-		}
-	}
+// closer collects the results of ClosingACLs.
+type closer struct {
+	policy acl.Policy
+	name   string
+	// existing are the ACLs that apply to the name now.
+	existing      []acl.Binding
+	closing, kept []acl.Binding
+}
 
+func (c *closer) ofCopy() []acl.Binding { return slices.Concat(c.existing, c.closing) }
+
+func (c *closer) closeTo(ofOriginal []acl.Binding) {
 	switch {
-	case policy.AllowIfNoACL && len(ofOriginal) == 0:
-		return nil
-	case policy.AllowIfNoACL && len(ofCopy) == 0: // A Deny alone would end every operation of every user.
+	case c.policy.AllowIfNoACL && len(ofOriginal) == 0:
+		return
+	case c.policy.AllowIfNoACL && len(c.ofCopy()) == 0: // A Deny alone would end every operation of every user.
 		for _, b := range ofOriginal {
-			add(b)
+			c.add(b)
 		}
-		return closing
+		return
 	}
 
-	allowed, denied := reading(ofOriginal, acl.Allow), reading(ofCopy, acl.Deny)
-	deny := func(b acl.Binding) {
-		// Only a Deny by name applies to a super user's group, and to the requester of a delegation token.
-		exists := slices.ContainsFunc(denied, func(d acl.Binding) bool { return d.Principal == b.Principal && coversHost(d, b) })
-		isSuper := b.Principal != acl.Everyone && slices.Contains(policy.SuperUsers, b.Principal)
-		if !exists && !isSuper {
-			b.Operation = acl.Read
-			b.Permission = acl.Deny
-			add(b)
+	for _, b := range ofOriginal {
+		if b.Permission == acl.Deny {
+			c.deny(b, b.Operation)
 		}
 	}
 
-	for _, b := range reading(ofOriginal, acl.Deny) {
-		deny(b)
-	}
-	for _, b := range reading(ofCopy, acl.Allow) {
+	allowed := reading(ofOriginal, acl.Allow)
+	for _, b := range reading(c.ofCopy(), acl.Allow) {
 		covers := func(o acl.Binding) bool {
 			return (o.Principal == b.Principal || o.Principal == acl.Everyone) && coversHost(o, b)
 		}
 		if !slices.ContainsFunc(allowed, covers) {
-			deny(b)
+			c.deny(b, acl.Read)
 		}
 	}
-	return closing
+}
+
+// deny denies an operation to the principal and host of b, as far as the literal Allows of the name permit.
+func (c *closer) deny(b acl.Binding, op acl.Operation) {
+	b.Operation = op
+	b.Permission = acl.Deny
+
+	// Only a Deny by name applies to a super user's group, and to the requester of a delegation token.
+	exists := slices.ContainsFunc(c.ofCopy(), func(d acl.Binding) bool {
+		return d.Permission == acl.Deny && d.Principal == b.Principal && coversHost(d, b) && (d.Operation == op || d.Operation == acl.All)
+	})
+	isSuper := b.Principal != acl.Everyone && slices.Contains(c.policy.SuperUsers, b.Principal)
+	if exists || isSuper {
+		return
+	}
+
+	literal, others := c.grants(op)
+	own := slices.IndexFunc(literal, func(g acl.Binding) bool { return g.Principal == b.Principal && coversHost(g, b) })
+	hitsGrant := own >= 0 || (b.Principal == acl.Everyone && len(literal) > 0)
+	switch {
+	case !hitsGrant:
+		c.add(b)
+	case op == acl.All:
+		for _, each := range acl.TypeTopic.Operations() {
+			c.deny(b, each)
+		}
+	case own >= 0:
+		c.keep(literal[own])
+	case slices.ContainsFunc(others, func(g acl.Binding) bool { return g.Principal == acl.Everyone }):
+		c.add(b) // No other Deny closes a name that is open to everyone.
+	default: // Instead of everyone, it suffices to deny those with another grant.
+		c.keep(literal...)
+		for _, g := range others {
+			b.Principal = g.Principal
+			c.deny(b, op)
+		}
+	}
+}
+
+// grants returns the ACLs of the copy that allow an operation, or any for All. The literal ones exist now, on its name.
+func (c *closer) grants(op acl.Operation) (literal, others []acl.Binding) {
+	for n, b := range c.ofCopy() {
+		allows := op == acl.All || b.Operation == acl.All || b.Operation == op || b.Operation.Implies(op)
+		switch {
+		case b.Permission != acl.Allow || !allows:
+		case n < len(c.existing) && b.Pattern == acl.Literal && b.Name == c.name:
+			literal = append(literal, b)
+		default:
+			others = append(others, b)
+		}
+	}
+	return literal, others
+}
+
+func (c *closer) add(b acl.Binding) {
+	b.Pattern = acl.Literal
+	b.Name = c.name
+	if !slices.Contains(c.closing, b) {
+		c.closing = append(c.closing, b)
+	}
+}
+
+func (c *closer) keep(grants ...acl.Binding) {
+	for _, b := range grants {
+		if !slices.Contains(c.kept, b) {
+			c.kept = append(c.kept, b)
+		}
+	}
 }
 
 func topicACLs(set *acl.Set, topic string) []acl.Binding {

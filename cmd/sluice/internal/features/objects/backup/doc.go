@@ -48,9 +48,10 @@
 //	R19 Each attempt to copy a topic first commits a version, and names its manifests by that. Whatever an earlier attempt
 //	    still writes is garbage to the topic's first leader.
 //	R20 An authorized request to restore a topic first pauses the deletion of all objects and backups. The pause lasts until
-//	    an hour after the last request or restore, unless a client ends it. Only sluice remote prune passes it.
+//	    an hour after the last request or restore, unless a cancellation without a topic ends it. Only sluice remote prune passes it.
+//	    A dry run pauses nothing if the bucket has no deleted record of its topic.
 //	R21 The restore of a topic starts only after ACLs have closed the new name to every login that may not
-//	    read the old one. That includes the names of its views.
+//	    read the old one. That includes the names of its views. A literal Allow on the new name stays in force.
 //
 // A broker runs one loop each for the controller's work, the restores of topics, the pause and the aged backup, and a few
 // tasks while it seeds. The simulator writes backups, but runs no restore.

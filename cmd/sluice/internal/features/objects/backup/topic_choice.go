@@ -78,17 +78,17 @@ func (s *Service) listChoices(ctx context.Context, img *meta.Image, backups cata
 	return c.choices, err
 }
 
-// listDeleted is listChoices with only as many backups as it takes to find the other deleted topics with a topic's name.
-func (s *Service) listDeleted(ctx context.Context, img *meta.Image, t *meta.Topic) ([]restore.Choice, error) {
+// listDeleted is listChoices with only as many backups as it takes to find the deleted topics with a name, except a known one.
+func (s *Service) listDeleted(ctx context.Context, img *meta.Image, topic string, known kafkaproto.TopicID) ([]restore.Choice, error) {
 	c := s.newChooser(img)
-	delete(c.unnamed, t.ID.String())
+	delete(c.unnamed, known.String())
 	if len(c.unnamed) == 0 {
 		return nil, nil
 	}
 
 	backups, err := s.listBackups(ctx)
 	if err == nil {
-		err = c.search(ctx, backups.of(img.LastBackup().Series), t.Name, func(entry) bool { return false })
+		err = c.search(ctx, backups.of(img.LastBackup().Series), topic, func(entry) bool { return false })
 	}
 	return c.choices, err
 }

@@ -19,13 +19,14 @@ const (
 	closingACLs = "ACLs that close the new topic to those who may not read the old one, until you delete them"
 	deletedACLs = "ACLs of the old topic that were deleted after the backup"
 	laterGrants = "ACLs from after the backup that allow Read on the old name"
+	keptGrants  = "ACLs of the new name that stay in force, although they allow more than those of the old topic"
 )
 
 // notesOfStart returns the lines of those notes.
 func notesOfStart(lines []string) []string {
 	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
 		text, _, _ := strings.Cut(line, ": ")
-		return !slices.Contains([]string{otherTopics, laterTopic, closingACLs, deletedACLs, laterGrants}, text)
+		return !slices.Contains([]string{otherTopics, laterTopic, closingACLs, deletedACLs, laterGrants, keptGrants}, text)
 	})
 }
 
@@ -80,7 +81,7 @@ func (s *Service) noteNamesakes(ctx context.Context, p *topicPlan, from selectio
 	choices := from.choices
 	if choices == nil {
 		var err error
-		if choices, err = s.listDeleted(ctx, p.target, p.was); err != nil {
+		if choices, err = s.listDeleted(ctx, p.target, p.was.Name, p.was.ID); err != nil {
 			return err
 		}
 	}

@@ -145,10 +145,15 @@ func (p *topicPlan) addViews() {
 	}
 }
 
-// addQueues adds the settings that the deletion of a queue has removed from its group.
+// addQueues adds the settings that the deletion of a queue has removed from its group, and its dead letters.
 func (p *topicPlan) addQueues() {
 	for id := range p.old.ConfiguredGroups() {
-		if !releasesRecords(p.was, id, "") || p.target.GroupConfig(id) != nil {
+		if !releasesRecords(p.was, id, "") {
+			continue
+		}
+
+		p.addLetters(p.old.GroupConfig(id)[config.DeadLetterTopicKey])
+		if p.target.GroupConfig(id) != nil {
 			continue
 		}
 
@@ -157,16 +162,35 @@ func (p *topicPlan) addQueues() {
 		if p.wish.name != p.wish.topic {
 			p.notes.change("queues whose workers must name the new topic, and their group with -g", fmt.Sprintf("%.260q", id))
 		}
+	}
+}
 
-		letters := p.old.GroupConfig(id)[config.DeadLetterTopicKey]
-		if letters == "" || p.target.Topic(letters) != nil || p.target.TopicRestore(letters) != nil {
-			continue
-		}
-		p.letters = append(p.letters, letters)
-		if !p.wish.withLetters {
-			p.notes.lose("dead-letter topics, which need a restore of their own", letters)
+// addLetters adds the dead-letter topic of a queue, unless the cluster has it.
+func (p *topicPlan) addLetters(name string) {
+	if name == "" || slices.Contains(p.letters, name) || p.survives(name) {
+		return
+	}
+
+	p.letters = append(p.letters, name)
+	if !p.wish.withLetters {
+		p.notes.lose("dead-letter topics, which need a restore of their own", name)
+	}
+}
+
+// survives reports whether the cluster has a topic of the backup, or a copy of it. It compares ids, because a queue that
+// was created again has another dead-letter topic of the same name.
+func (p *topicPlan) survives(name string) bool {
+	t := p.old.Topic(name)
+	if t == nil { // An earlier backup may have it.
+		return p.target.Topic(name) != nil || p.target.TopicRestore(name) != nil
+	}
+
+	for other := range p.target.Topics() {
+		if r := p.target.TopicRestore(other.Name); r != nil && r.Source == t.ID {
+			return true
 		}
 	}
+	return p.target.TopicByID(t.ID) != nil || p.target.RestoreUsing(t.ID) != nil
 }
 
 // addSourceIDs lets redrive find the records of dead letters that name the old id of the topic, or of one of its views.

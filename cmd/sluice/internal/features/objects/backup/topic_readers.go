@@ -19,15 +19,20 @@ func (s *Service) planReaders(ctx context.Context, p *topicPlan) ([]acl.Binding,
 	}
 
 	var changed noteList
-	closing := s.o.Authorizer.ClosingACLs(p.wish.topic, p.wish.name, s.earlierACLs(p, p.was, later, &changed)...)
+	closing, kept := s.o.Authorizer.ClosingACLs(p.wish.topic, p.wish.name, s.earlierACLs(p, p.was, later, &changed)...)
 	for _, v := range p.views {
 		original := v
 		if later.outlived[v.Name] { // Its readers never saw the last records.
 			original = p.was
 		}
-		closing = append(closing, s.o.Authorizer.ClosingACLs(original.Name, v.Name, s.earlierACLs(p, original, later, &changed)...)...)
+		ofView, keptOfView := s.o.Authorizer.ClosingACLs(original.Name, v.Name, s.earlierACLs(p, original, later, &changed)...)
+		closing = append(closing, ofView...)
+		kept = append(kept, keptOfView...)
 	}
 
+	for _, b := range kept {
+		changed.add(keptGrants, b.String())
+	}
 	for _, b := range closing {
 		text := fmt.Sprintf("%s %s for %.260q from %.60q", b.Permission, b.Operation, b.Principal, b.Host)
 		if b.Name != p.wish.name {

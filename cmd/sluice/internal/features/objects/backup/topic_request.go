@@ -16,13 +16,16 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
+// otherName says how to name a copy. A broker does not know how many topics the command has.
+const otherName = "--as, or with --suffix for several topics"
+
 // handleTopic serves the requests for the restore of one topic.
 func (s *Service) handleTopic(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request) (report restore.Report, err error) {
 	if err = img.FeatureLevel().Require(feature.Level12, "Restoring a topic"); err != nil {
 		return report, err
 	}
 	if endsPause(req) {
-		return s.withdraw(ctx, img.RestoreHolds())
+		return s.endPause(ctx, img)
 	}
 	name := cmp.Or(req.As, req.Topic)
 	if err = cmp.Or(meta.CheckTopicName(req.Topic), meta.CheckTopicName(name)); err != nil {
@@ -32,8 +35,6 @@ func (s *Service) handleTopic(ctx context.Context, img *meta.Image, actor audit.
 	switch req.Action {
 	case restore.CancelTopic:
 		return s.cancelTopic(ctx, img, req)
-	case restore.ReleaseTopic:
-		return s.withdraw(ctx, holdsOf(img, req))
 	case restore.DescribeTopic:
 		return s.serveTopic(ctx, img, actor, req)
 	}
@@ -44,6 +45,10 @@ func (s *Service) handleTopic(ctx context.Context, img *meta.Image, actor audit.
 		if can.denial != nil {
 			return report, can.denial
 		}
+	}
+
+	if req.Action == restore.PlanTopic && req.DryRun && s.hasLostNothing(ctx, img, req.Topic) {
+		return s.serveTopic(ctx, img, actor, req)
 	}
 
 	// The pause precedes all that can fail. A plan or a start is of use without it.
@@ -117,7 +122,7 @@ func (s *Service) beginTopic(ctx context.Context, img *meta.Image, actor audit.A
 	case (wish.sequence == 0 || exists) && req.Action == restore.PlanTopic:
 		return restore.Report{Choices: from.choices}, nil
 	case wish.sequence == 0:
-		return report, blockedf("topic %s was not deleted; pass --as NEW, and --backup with a choice from --dry-run", wish.topic)
+		return report, blockedf("topic %s was not deleted; pass --backup with a choice from --dry-run, and another name with %s", wish.topic, otherName)
 	}
 	if err := checkFree(img, wish.name); err != nil {
 		return report, err
@@ -163,11 +168,11 @@ func (s *Service) startTopic(ctx context.Context, p *topicPlan, closing []acl.Bi
 
 // checkFree fails unless a restore can create a topic with this name.
 func checkFree(img *meta.Image, name string) error {
-	const advice = "a restore changes no topic, so pass another name with --as"
+	const advice = "a restore changes no topic, so pass another name with " + otherName
 	err := img.CheckNewName(name)
 	switch r := img.TopicRestore(name); {
 	case meta.IsInternal(name) || name == meta.SchemasTopic:
-		return blockedf("the name %s is reserved; pass another one with --as", name)
+		return blockedf("the name %s is reserved; pass another one with %s", name, otherName)
 	case !errors.Is(err, kerr.TopicAlreadyExists):
 		return err
 	case r != nil && r.Stage == restore.Done:
@@ -201,8 +206,8 @@ func (s *Service) rejoinTopic(ctx context.Context, img *meta.Image, r *meta.Topi
 		return restore.Report{}, err
 	}
 	if !from.isOf(img, r) || !sameOptions(r, req) {
-		return restore.Report{}, blockedf("topic %s is being restored with other options; pass exactly %q to follow that, or another name with --as",
-			r.Name, optionsOf(r))
+		return restore.Report{}, blockedf("topic %s is being restored with other options; pass exactly %q to follow that, or another name with %s",
+			r.Name, optionsOf(r), otherName)
 	}
 	if req.Action == restore.PlanTopic || (r.Problem == "" && (r.AcceptLoss || !req.AcceptLoss)) {
 		return s.topicReport(img, r), nil
