@@ -29,8 +29,8 @@ type Client struct{ r Requester }
 // New makes a client that sends by r.
 func New(r Requester) *Client { return &Client{r} }
 
-// Latest gives the newest record with the key; a tombstone is one. ErrNone: there is none. ErrIncomplete: a newer
-// one may exist, and the result is the newest that was found, or nil.
+// Latest gives the newest record with the key that a read_committed consumer sees; a tombstone is one. ErrNone: there is
+// none. ErrIncomplete: a part could not be searched, and the result is the newest that was found, or nil.
 func (c *Client) Latest(ctx context.Context, topic string, key []byte) (*Record, error) {
 	return c.one(ctx, Query{Topic: topic, Value: key, Latest: true})
 }
@@ -81,26 +81,20 @@ func (c *Client) one(ctx context.Context, q Query) (*Record, error) {
 	return a.One()
 }
 
-// One gives the newest record of an answer. ErrNone is certain. An answer that is not complete may lack a newer record, so
-// it gives ErrIncomplete, with the newest record that it has or nil.
+// One gives the newest record of an answer. ErrNone is certain. An answer that has not searched every stable record gives
+// ErrIncomplete, with the newest record that it has or nil. An undecided record is not a newer version yet.
 func (a *Answer) One() (*Record, error) {
 	switch {
+	case len(a.Records) > 0 && a.Unfinished:
+		return &a.Records[0], cmp.Or(a.Skipped(), ErrIncomplete)
 	case len(a.Records) > 0:
-		return &a.Records[0], a.incomplete()
+		return &a.Records[0], a.Skipped()
 	case !a.Complete:
-		return nil, a.incomplete()
+		return nil, cmp.Or(a.Skipped(), a.Undecided(), ErrIncomplete)
 	case len(a.Partitions) == 1 && a.Partitions[0].Note != "":
 		return nil, fmt.Errorf("%w: %s", ErrNone, a.Partitions[0].Note)
 	}
 	return nil, ErrNone
-}
-
-// incomplete is an ErrIncomplete that says what the answer lacks, or nil.
-func (a *Answer) incomplete() error {
-	if a.Complete {
-		return nil
-	}
-	return cmp.Or(a.Skipped(), a.Undecided(), ErrIncomplete)
 }
 
 // ErrIncomplete means that something could not be looked at.
@@ -198,7 +192,7 @@ func (c *Client) Pages(ctx context.Context, q Query) iter.Seq2[*Answer, error] {
 	return func(yield func(*Answer, error) bool) {
 		for a, err := range Pages(ctx, q, c.Ask) {
 			if err == nil {
-				err = cmp.Or(a.Skipped(), a.Undecided())
+				err = a.Skipped()
 			}
 			if !yield(a, err) {
 				return
@@ -213,7 +207,7 @@ func (c *Client) Find(ctx context.Context, q Query) (*Answer, error) {
 	if err != nil {
 		return a, err
 	}
-	return a, cmp.Or(a.Skipped(), a.Undecided())
+	return a, a.Skipped()
 }
 
 // Pages asks step by step until all is found, or q.Limit is reached.

@@ -19,7 +19,6 @@ func TestNoLookupHidesThatANewerRecordMayExist(t *testing.T) {
 	for name, other := range map[string]Partition{
 		"no leader":        {Partition: 1, Skipped: []Skip{{Range: Range{From: 0, To: -1}}}},
 		"unreadable batch": {Partition: 1, Skipped: []Skip{{Range: Range{From: 3, To: 5}}}},
-		"open transaction": {Partition: 1, Undecided: &Range{From: 3, To: 4}},
 	} {
 		answer := Answer{Records: []Record{{Value: []byte("old")}}, Partitions: []Partition{{Partition: 0}, other}}
 		answer.SetComplete()
@@ -46,5 +45,28 @@ func TestNoLookupHidesThatANewerRecordMayExist(t *testing.T) {
 		if len(errs) != 5 || newest == nil || string(newest.Value) != "old" {
 			t.Errorf("%s: got %v and %+v", name, errs, newest)
 		}
+	}
+}
+
+func TestOpenTransactionLeavesTheCommittedRecord(t *testing.T) {
+	answer := Answer{Records: []Record{{Value: []byte("old")}}, Partitions: []Partition{{Undecided: &Range{From: 3, To: 4}}}}
+	answer.SetComplete()
+	c, ctx := New(fixedAnswer{answer: answer}), t.Context()
+
+	if r, err := c.Latest(ctx, "t", nil); err != nil || string(r.Value) != "old" {
+		t.Errorf("Latest returned %+v and %v", r, err)
+	}
+	if a, err := c.Find(ctx, Query{Topic: "t"}); err != nil || a.Complete {
+		t.Errorf("Find returned %+v and %v", a, err)
+	}
+
+	versions := 0
+	for _, err := range c.History(ctx, Query{Topic: "t"}) {
+		if err == nil {
+			versions++
+		}
+	}
+	if versions != 1 {
+		t.Errorf("History returned %d versions, want 1", versions)
 	}
 }

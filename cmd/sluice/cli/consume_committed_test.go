@@ -74,7 +74,7 @@ func TestOpenTransactionHoldsBackRecords(t *testing.T) {
 
 		for line, want := range map[string]int{
 			"consume orders -e --timeout 2s": exitUnreachable, "consume orders -e -g billing --timeout 2s": exitUnreachable,
-			"consume orders -e --read-committed": 0, "consume orders -e -n 1": 0, "get orders k": exitUnreachable,
+			"consume orders -e --read-committed": 0, "consume orders -e -n 1": 0, "get orders k": 0,
 		} {
 			if r := f.run("", words(line)...); r.code != want || !strings.Contains(r.out, "before") {
 				t.Errorf("%s: %+v", line, r)

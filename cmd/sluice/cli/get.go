@@ -154,10 +154,12 @@ func (e *env) find(form *foundForm, q ask.Query, history bool, none func(*ask.An
 		switch {
 		case whole.Skipped() != nil:
 			return failf(exitUnreachable, "%w", whole.Skipped())
-		case whole.Undecided() != nil:
+		case len(whole.Records) == 0 && whole.Undecided() != nil:
 			return failf(exitUnreachable, "%w", whole.Undecided())
 		case len(whole.Records) == 0:
 			return none(whole)
+		case whole.Undecided() != nil:
+			e.say("a newer record may exist: %v", whole.Undecided())
 		}
 		return nil
 	})
