@@ -96,7 +96,7 @@ func TestFailedBrokerLeavesTheRestOfAList(t *testing.T) {
 		rest := site.Of(t, s.Brokers[:2]...)
 		time.Sleep(3 * time.Second)
 		for line, element := range map[string]string{"group list": "jobs", "queue list": "jobs", "txn list": "payments"} {
-			if r := rest.Try(line); r.Status == 0 || !strings.Contains(r.Stdout, element) || !strings.Contains(r.Stderr, "the list is incomplete") {
+			if r := rest.Try(line); r.Status != 6 || !strings.Contains(r.Stdout, element) || !strings.Contains(r.Stderr, "the list is incomplete") {
 				t.Errorf("%s: %+v", line, r)
 			}
 		}

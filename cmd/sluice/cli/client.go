@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/network"
@@ -318,6 +319,8 @@ func (c *client) explain(err error) error {
 	}
 	addr, cause := c.dialer.unreachable(err)
 	switch {
+	case errors.Is(err, retry.ErrIncomplete) && addr != "":
+		return failf(exitUnreachable, "%w: the broker at %s is unreachable (%s)", retry.ErrIncomplete, addr, why(cause))
 	case tlsAlert(err) != nil: // a client's certificate is judged after its connection is made
 		return failf(exitUnreachable, "%s: %s", strings.Join(c.dialer.seeds, ","), why(err))
 	case errors.Is(cause, errHandshake):

@@ -92,6 +92,9 @@ func KindOf(err error) Kind {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		return kindOfCode(code)
 	}
+	if errors.Is(err, retry.ErrIncomplete) {
+		return Unavailable
+	}
 	var op *net.OpError
 	var dns *net.DNSError
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, &op) || errors.As(err, &dns) {

@@ -3,10 +3,14 @@ package retry
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
+
+// ErrIncomplete means that a list lacks the part of a broker that has failed.
+var ErrIncomplete = errors.New("the list is incomplete")
 
 // List returns a list to which every broker contributes. The function all, which insists on every broker, gets two thirds of the
 // time. If it fails, some gets half of the rest for the brokers that respond. An error with elements means that others are missing.
@@ -31,5 +35,5 @@ func List[T any](ctx context.Context, all, some func(context.Context) ([]T, erro
 	case len(found) == 0:
 		return nil, first
 	}
-	return found, errors.New("the list is incomplete: " + err.Error()) // Wrapped, it would be reported as a cluster that is unreachable.
+	return found, fmt.Errorf("%w: %s", ErrIncomplete, err.Error()) // Wrapped, it would be reported as a cluster that is unreachable.
 }
