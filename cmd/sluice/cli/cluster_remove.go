@@ -56,7 +56,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 				if err := kafkaf("remove broker "+args[0], kerr.ErrorForCode(resp.ErrorCode), said); err != nil {
 					return err
 				}
-				unsettled := e.awaitVoters(ctx)
+				unsettled := e.timed(e.awaitVoters) // The wait for the broker's fencing may have taken most of ctx.
 				if ext.IfEmpty.Has(&resp.UnknownTags) {
 					e.say("broker %d is removed; its data directory is no longer needed", id)
 				} else {
