@@ -47,8 +47,8 @@ func (e *env) consumeCommand() *cobra.Command {
 		Use:   "consume TOPIC...",
 		Short: "Consume records from topics and print them",
 		Long: `Waits for new records unless an offset range, -e or -n sets an end.
-Only committed records are printed. If an open transaction holds back a part of the range for longer than --timeout,
-the command exits with 6.
+Only committed records are printed. If an open transaction holds back such records of the range for longer than
+--timeout, the command exits with 6.
 If the topic has a schema, records are printed as JSON, except with --raw or a format with lengths or encodings.
 On a terminal, control characters in records are escaped. Piped or redirected output is not escaped.
 With -g, -e also waits until the other members have committed the current records of their partitions.
@@ -193,17 +193,18 @@ func (e *env) planReader(ctx context.Context, c *client, o *consumeFlags, topics
 }
 
 func (o *consumeFlags) resolve(ctx context.Context, c *client, topics []string) (offsets.Spans, error) {
-	return offsets.Resolve(ctx, c.service(), offsets.Query{
-		Topics: topics, Partitions: o.partitions, Range: o.offsets, Committed: o.committed && !o.awaitsTransactions(),
-	})
+	// An offset or a time after the last stable offset must not move back to it.
+	stableEnd := o.committed && !o.awaitsTransactions() && (o.stable || o.offsets.From.Whence == offsets.FromEnd)
+	return offsets.Resolve(ctx, c.service(), offsets.Query{Topics: topics, Partitions: o.partitions, Range: o.offsets, Committed: stableEnd})
 }
 
 // awaitsTransactions reports whether the range includes the records that follow an open transaction. It always does
 // when records are saved for produce -J, because the copy would lack them.
 func (o *consumeFlags) awaitsTransactions() bool {
-	saves := o.decode.raw && o.form == formLines
-	return o.committed && o.offsets.Bounded && (!o.stable || saves)
+	return o.committed && o.offsets.Bounded && (!o.stable || o.saves())
 }
+
+func (o *consumeFlags) saves() bool { return o.decode.raw && o.form == formLines }
 
 // warnSkipped tells when an exact offset is no longer, or not yet, in the log.
 func (e *env) warnSkipped(o *consumeFlags, spans offsets.Spans) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -49,17 +50,90 @@ func TestConsumePrintsNoAbortedRecord(t *testing.T) {
 		}
 
 		f.ok("", words("config set group workers share.auto.offset.reset=earliest")...)
-		if r := f.run("", words("consume orders --share -g workers -n 1")...); r.code != exitConflict || r.out != "" {
-			t.Errorf("a share group with the default isolation level: %+v", r)
-		}
-		f.ok("", words("config set group workers share.isolation.level=read_committed")...)
 		if got := f.ok("", words("consume orders --share -g workers -n 1")...); got != "committed\n" {
-			t.Errorf("after the remedy: %q", got)
+			t.Errorf("a share group with the default isolation level: %q", got)
 		}
 
-		f.ok("", words("group seek --share --topic orders --to 2 late")...)
-		if got := f.ok("", words("consume orders --share -g late -n 1")...); got != "committed\n" {
-			t.Errorf("a committed transaction at the default isolation level: %q", got)
+		f.ok("", words("group seek --share --topic orders --to start chosen")...)
+		f.ok("", words("config set group chosen share.isolation.level=read_uncommitted")...)
+		if got := f.ok("", words("consume orders --share -g chosen -e")...); got != all {
+			t.Errorf("a share group that has chosen read_uncommitted: %q", got)
+		}
+	})
+}
+
+func TestShareConsumerPrintsNoOpenTransaction(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", words("topic create orders -p 1")...)
+		f.ok("", words("group seek --share --topic orders --to start workers")...)
+		open := f.writeOpen("open")
+		if r := f.run("", words("consume orders --share -g workers -e --timeout 2s")...); r.code != exitConflict || r.out != "" {
+			t.Errorf("while the transaction is open: %+v", r)
+		}
+
+		f.endOpen(open, kgo.TryCommit)
+		if got := f.ok("", words("consume orders --share -g workers -e")...); got != "open\n" {
+			t.Errorf("after the commit: %q", got)
+		}
+	})
+}
+
+func TestWorkerOfAPlainGroupRunsOnlyCommittedJobs(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", words("topic create orders -p 1")...)
+		f.ok("", words("group seek --share --topic orders --to start workers")...)
+		f.endOpen(f.writeOpen("aborted"), kgo.TryAbort)
+		slow := f.writeOpen("slow")
+
+		r := f.background(nil, words("queue work orders -g workers --until-empty -- cat")...)
+		r.await("skip the aborted job", func(_, said string) bool { return strings.Contains(said, "orders/0@0") })
+		f.endOpen(slow, kgo.TryCommit)
+		if code := r.wait(); code != 0 || r.out.String() != "slow" {
+			t.Errorf("exit %d, output %q", code, r.out.String())
+		}
+	})
+}
+
+// TestConsumeEndsBesideALongTransaction has the order of a Flink sink, which begins a transaction before it commits the last.
+func TestConsumeEndsBesideALongTransaction(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", words("topic create orders -p 1")...)
+		first := f.writeOpen("first")
+		f.writeOpen("open")
+		f.endOpen(first, kgo.TryCommit)
+		f.endOpen(f.writeOpen("aborted"), kgo.TryAbort)
+
+		for _, flags := range []string{"-e", "-e -g billing", "-e -J --raw --read-committed"} {
+			if got := f.ok("", words("consume orders "+flags)...); !strings.Contains(got, "first") || strings.Count(got, "\n") != 1 {
+				t.Errorf("%s: got %q", flags, got)
+			}
+		}
+
+		f.endOpen(f.writeOpen("held"), kgo.TryCommit)
+		f.ok("plain", words("produce orders")...)
+		for offsets, want := range map[string]int{"0:5": 0, "0:6": exitUnreachable, "0:end": exitUnreachable} {
+			if r := f.run("", words("consume orders --timeout 2s -o "+offsets)...); r.code != want || r.out != "first\n" {
+				t.Errorf("%s: %+v", offsets, r)
+			}
+		}
+	})
+}
+
+func TestConsumeStartsAtAnOffsetBehindAnOpenTransaction(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", words("topic create orders -p 1")...)
+		open := f.writeOpen("open")
+		f.ok("one\ntwo\n", words("produce orders")...)
+
+		r := f.background(nil, words("consume orders -o 2 -n 1")...)
+		time.Sleep(time.Second)
+		f.endOpen(open, kgo.TryCommit)
+		if code := r.wait(); code != 0 || r.out.String() != "two\n" {
+			t.Errorf("exit %d, output %q", code, r.out.String())
 		}
 	})
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -26,7 +27,8 @@ func (r *reader) ended(e *env, c *client) (bool, error) {
 	if err != nil {
 		return false, c.explain(err)
 	}
-	for k, s := range r.open {
+	for _, k := range slices.SortedFunc(maps.Keys(r.open), groupadmin.ComparePartitions) { // so that the search of r.held continues
+		s := r.open[k]
 		s.From = max(s.From, committed[k].Offset)
 		if r.open[k] = s; s.From < s.To {
 			if done, err := r.exhausted(e, c, k); !done {
@@ -59,7 +61,10 @@ func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error)
 	}
 	next, err := browse.Read(ctx, c.service(), q)
 	hidden := err == nil && len(next.Records) == 0 && !next.Unfinished && next.Ends[k.Number] < s.To
-	if hidden && (!own || r.o.awaitsTransactions()) {
+	if hidden && own && r.o.awaitsTransactions() {
+		return r.onlyUncommittedLeft(ctx, e, c, k, max(s.From, next.Ends[k.Number]))
+	}
+	if hidden && !own {
 		// An open transaction hides the rest of the range. A matcher omits the markers.
 		q.After[k.Number], q.Uncommitted = max(s.From, next.Ends[k.Number]), true
 		q.Matcher = func(int32) browse.Matcher { return func(*batch.Record) (bool, error) { return true, nil } }
@@ -78,14 +83,33 @@ func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error)
 	case len(next.Records) > 0 && int64(next.Records[0].ID.Offset) < s.To:
 		if !own {
 			r.sayOnce("waiting for another member of group %q to consume %s/%d up to offset %d", r.o.group, k.Topic, k.Number, s.To)
-		} else if hidden {
-			return false, r.awaitTransaction(e, k)
 		}
 		return false, nil
 	case next.Unfinished && next.Next[k.Number] < s.To: // it has only passed aborted or empty batches so far
 		s.From = next.Next[k.Number]
 		r.open[k] = s
 		return false, nil
+	}
+	return true, nil
+}
+
+// onlyUncommittedLeft reports whether the rest of a range, which an open transaction holds back, had no committed record when
+// the command started. A producer such as Flink always has a transaction open, so its own records are not worth a wait.
+func (r *reader) onlyUncommittedLeft(ctx context.Context, e *env, c *client, k service.Partition, from int64) (bool, error) {
+	if r.held == nil || r.held.Partition != k || r.held.From != from {
+		r.held = &browse.HeldRange{Partition: k, From: from, To: r.open[k].To, End: r.open[k].End}
+	}
+
+	switch committed, err := r.held.HasCommitted(ctx, c.service()); {
+	case errors.Is(err, context.DeadlineExceeded):
+		r.sayOnce("still searching %s/%d for committed records behind an open transaction", k.Topic, k.Number)
+		return false, nil
+	case err != nil:
+		return false, err
+	case committed:
+		return false, r.awaitTransaction(e, k)
+	case r.held.HasOpen():
+		r.sayOnce("the output ends before an open transaction in %s/%d, whose records are not committed yet", k.Topic, k.Number)
 	}
 	return true, nil
 }
@@ -100,8 +124,8 @@ func (r *reader) awaitTransaction(e *env, k service.Partition) error {
 		return nil
 	}
 
-	remedy := "repeat the command after it has ended (see sluice txn list)"
-	if !r.o.stable {
+	remedy := "raise --timeout to wait for it (see sluice txn list)"
+	if !r.o.saves() {
 		remedy += ", or add --read-committed to end before it"
 	}
 	return failf(exitUnreachable, "the output omits the records that follow an open transaction in %s/%d; %s", k.Topic, k.Number, remedy)

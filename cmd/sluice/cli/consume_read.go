@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
@@ -37,6 +38,7 @@ type reader struct {
 	progress  *progress
 	said      string    // the format of the last message about a wait
 	heldSince time.Time // when an open transaction was found to hold back the next record
+	held      *browse.HeldRange
 }
 
 func (o *consumeFlags) newReader() reader {

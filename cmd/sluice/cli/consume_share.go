@@ -15,7 +15,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
@@ -137,9 +136,7 @@ func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) e
 	startsAtEnd := slices.ContainsFunc(settings.Configs, func(s kadm.Config) bool {
 		return s.Key == "share.auto.offset.reset" && s.MaybeValue() == "latest"
 	})
-	r.getsAborted = r.o.committed && slices.ContainsFunc(settings.Configs, func(s kadm.Config) bool {
-		return s.Key == "share.isolation.level" && s.MaybeValue() != "read_committed" && s.Source == kmsg.ConfigSourceDefaultConfig
-	})
+	r.getsAborted = r.o.committed && deliversAborted(settings)
 	for at, log := range r.logs {
 		if g.Type == groupadmin.Missing && startsAtEnd && log.Start < log.End && !isListed(ctx, c, at.Topic, g.Name) {
 			r.e.say("the new share group skips existing records (share.auto.offset.reset=latest); to receive them, "+
@@ -178,16 +175,21 @@ func (r *shareReader) poll(c *client) error {
 
 // deliver prints the records of one poll. If the output fails it releases them for another consumer.
 func (r *shareReader) deliver(c *client, got kgo.Fetches) error {
+	var aborted map[*kgo.Record]bool
+	var err error
 	if r.getsAborted {
-		if err := r.requireCommitted(c, got); err != nil {
+		if aborted, err = r.abortedRecords(c, got); err != nil {
 			c.MarkAcks(kgo.AckRelease)
 			return cmp.Or(r.e.ctx.Err(), err)
 		}
 	}
 
-	var err error
 	got.EachPartition(func(t kgo.FetchTopicPartition) {
 		for _, rec := range t.Records {
+			if aborted[rec] {
+				rec.Ack(kgo.AckAccept)
+				continue
+			}
 			err = cmp.Or(err, r.printer.add(&t.FetchPartition, rec))
 			r.left--
 		}

@@ -34,6 +34,7 @@ type workFlags struct {
 	untilEmpty bool
 	decode     decodeFlags
 
+	getsAborted   bool // see deliversAborted
 	halted        bool // the remaining jobs need the operator
 	haltedChecked time.Time
 }
@@ -141,6 +142,9 @@ func (e *env) queueWork(o *workFlags) error {
 	if err := e.timed(func(ctx context.Context) error { return o.resolve(ctx, c) }); err != nil {
 		return c.explain(err)
 	}
+	if o.getsAborted {
+		o.Admit = e.committedJobs(c, o.Group)
+	}
 	if o.untilEmpty {
 		o.Empty = func(ctx context.Context) (bool, error) { return o.empty(ctx, c, e.timeout) }
 	}
@@ -180,6 +184,7 @@ func (o *workFlags) failedJobs(done worker.Summary) error {
 // readLimits leaves the limit at 0 for a user who may not read the group's settings.
 func (o *workFlags) readLimits(ctx context.Context, c *client) error {
 	all, err := c.groups().SettingsInForce(ctx, o.Group)
+	o.getsAborted = deliversAborted(all)
 	for _, s := range all.Configs {
 		switch s.Key {
 		case "share.delivery.count.limit":

@@ -75,6 +75,9 @@ type Options struct {
 	// Timeout bounds a job, unless it is 0.
 	Timeout time.Duration
 	Handle  Handler
+	// Admit, if set, is called before a job's Timeout begins. If it returns false, the job is accepted without Handle.
+	// An error releases the job.
+	Admit func(context.Context, Job) (bool, error)
 	// Excerpts adds a part of a failed job's error output to its dead letter.
 	Excerpts bool
 	// Empty, if set, is called while no job runs. The worker stops when it returns true or a FatalError.
@@ -344,6 +347,15 @@ func (w *worker) start(ctx context.Context, j Job, l *lease) {
 	w.running++
 	w.call(func() {
 		defer lose(nil)
+		if w.Admit != nil {
+			if admitted, err := w.Admit(ctx, j); err != nil {
+				w.results <- result{job: j, lease: l, outcome: Release, err: err}
+				return
+			} else if !admitted {
+				w.results <- result{job: j, lease: l, outcome: Accept}
+				return
+			}
+		}
 		if w.Timeout > 0 {
 			defer time.AfterFunc(w.Timeout, func() { cancel(fmt.Errorf("it has exceeded --timeout %v", w.Timeout)) }).Stop()
 		}
