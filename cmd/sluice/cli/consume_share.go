@@ -60,6 +60,7 @@ type shareReader struct {
 	left    int64         // records until -n is reached
 	// getsAborted is true if the group has the default isolation level, and the user has not asked for it.
 	getsAborted bool
+	halt        haltCheck
 	// unconfirmed is the most recent error of an acknowledgement.
 	unconfirmed atomic.Pointer[error]
 }
@@ -210,12 +211,13 @@ func (r *shareReader) drained(c *client) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	unfinished := map[string][]int32{}
 	for k, log := range r.logs {
 		if at := positions[k]; max(at.Offset, log.Start) < log.End {
-			return false, nil
+			unfinished[k.Topic] = append(unfinished[k.Topic], k.Number)
 		}
 	}
-	return true, nil
+	return len(unfinished) == 0, r.halt.check(ctx, c, r.o.group, unfinished)
 }
 
 // flush waits for the last acknowledgements, also after an interrupt.

@@ -19,14 +19,9 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
-const (
-	maxConcurrency = 2000
-	// haltedInterval separates two requests for the stuck partitions, which go to every broker.
-	haltedInterval = 2 * time.Second
-)
+const maxConcurrency = 2000
 
 type workFlags struct {
 	worker.Options
@@ -34,9 +29,8 @@ type workFlags struct {
 	untilEmpty bool
 	decode     decodeFlags
 
-	getsAborted   bool // see deliversAborted
-	halted        bool // the remaining jobs need the operator
-	haltedChecked time.Time
+	getsAborted bool // see deliversAborted
+	halt        haltCheck
 }
 
 func (e *env) queueWorkCommand() *cobra.Command {
@@ -158,7 +152,7 @@ func (e *env) queueWork(o *workFlags) error {
 		return failf(exitInterrupted, "%w", errors.Join(errors.New("the worker was stopped before the queue was empty"), failed))
 	case err == nil && o.untilEmpty:
 		return failed
-	case failed != nil && !o.halted: // Those jobs may not be dead letters yet.
+	case failed != nil && !o.halt.halted: // Those jobs may not be dead letters yet.
 		e.warn("%v", failed)
 	}
 	return c.explain(err)
@@ -243,20 +237,8 @@ func (o *workFlags) empty(ctx context.Context, c *client, timeout time.Duration)
 	if err != nil || len(unfinished) == 0 {
 		return len(unfinished) == 0, err
 	}
-	return false, o.checkHalted(ctx, c, unfinished)
-}
-
-// checkHalted stops a worker that would wait for the partitions forever.
-func (o *workFlags) checkHalted(ctx context.Context, c *client, partitions []int32) error {
-	now := clock.System.Now()
-	if now.Sub(o.haltedChecked) < haltedInterval {
-		return nil
+	if err := o.halt.check(ctx, c, o.Group, map[string][]int32{o.Topic: unfinished}); err != nil {
+		return false, worker.FatalError{Err: err}
 	}
-	o.haltedChecked = now
-
-	if problems := groups.Halted(ctx, c.service(), o.Group, o.Topic, partitions); len(problems) > 0 {
-		o.halted = true
-		return worker.FatalError{Err: fmt.Errorf("%s; %s", problems[0].Text, problems[0].Remedy)}
-	}
-	return nil
+	return false, nil
 }
