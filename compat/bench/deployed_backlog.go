@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"sync"
 	"syscall"
@@ -78,16 +77,12 @@ func (b *backlog) write(records int64, timestamp time.Time, group string) (end k
 	return end, err
 }
 
-// drainWhileDeleting lowers the topic's retention, and starts the late group. It returns that group's MB/s once it has
-// read the backlog and the expired records are deleted.
+// drainWhileDeleting trims the expired records, which Sluice's retention would keep as a backfill, and starts the late
+// group. It returns that group's MB/s once it has read the backlog.
 func (b *backlog) drainWhileDeleting() (float64, error) {
 	err := b.sys.administer(func(ctx context.Context, admin *kadm.Client) error {
-		day := kadm.AlterConfig{Op: kadm.SetConfig, Name: "retention.ms", Value: kadm.StringPtr("86400000")}
-		responses, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{day}, b.load.Topic)
-		if err != nil {
-			return err
-		}
-		return responses[0].Err
+		responses, err := admin.DeleteRecords(ctx, b.expiredEnd.Offsets())
+		return cmp.Or(err, responses.Error())
 	})
 	if err != nil {
 		return 0, err
@@ -97,7 +92,7 @@ func (b *backlog) drainWhileDeleting() (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return float64(b.records) * float64(b.load.Size) / 1e6 / took.Seconds(), b.awaitDeletion()
+	return float64(b.records) * float64(b.load.Size) / 1e6 / took.Seconds(), nil
 }
 
 // drain returns the time from the group's first assignment until it has read every record of the backlog.
@@ -155,25 +150,4 @@ func (b *backlog) drain() (time.Duration, error) {
 		return 0, fmt.Errorf("the late group had not read %d of %d records after %s", missing, b.records, givenUp)
 	}
 	return ended.Sub(began), nil
-}
-
-// awaitDeletion waits until each partition starts with the backlog.
-func (b *backlog) awaitDeletion() error {
-	return b.sys.administer(func(ctx context.Context, admin *kadm.Client) error {
-		for {
-			starts, err := admin.ListStartOffsets(ctx, b.load.Topic)
-			if err = cmp.Or(err, starts.Error()); err != nil {
-				return errors.Join(errors.New("retention has not deleted the expired records"), err)
-			}
-
-			deleted := true
-			starts.Each(func(start kadm.ListedOffset) {
-				deleted = deleted && start.Offset >= b.expiredEnd[start.Topic][start.Partition].Offset
-			})
-			if deleted {
-				return nil
-			}
-			time.Sleep(200 * time.Millisecond)
-		}
-	})
 }

@@ -27,7 +27,7 @@ type deployedRow struct {
 	client     clientLibrary
 	load       loadOptions
 	charted    bool // a point of the sweep
-	backlog    bool // a second group drains a backlog while retention deletes
+	backlog    bool // a second group drains a backlog while older segments are deleted
 	sluiceOnly bool
 }
 
