@@ -35,6 +35,8 @@ type consumer struct {
 	startAt, resetTo int64           // without a committed offset, and after OFFSET_OUT_OF_RANGE
 	commits          map[int32]int64 // the last acknowledged ones
 	finished         map[int32]int64 // the highest ones
+	home             *site.Site      // where she has first committed
+	known            int             // the partitions that the topic had then
 	*session
 }
 
@@ -168,11 +170,21 @@ func (c *consumer) start() {
 	})
 	c.atLeaders("ListOffsets", func(ctx context.Context, leader *kgo.Broker, _ kadm.TopicID, n int32) (err error) {
 		if at := c.positions[n]; at.offset < 0 {
-			at.offset, err = c.listOffset(ctx, leader, n, c.startAt)
+			at.offset, err = c.listOffset(ctx, leader, n, c.startOf(n))
 			at.first = at.offset
 		}
 		return err
 	})
+}
+
+// startOf is her auto.offset.reset for a partition without an offset. It is latest for one that was added after her first
+// commit, so that she skips its records unless the coordinator starts her at the beginning. A copy may have older offsets.
+func (c *consumer) startOf(n int32) int64 {
+	hasOffset := func(a answer) bool { return a.offset >= 0 }
+	if c.site == c.home && int(n) >= c.known && slices.ContainsFunc(c.answers, hasOffset) {
+		return latest
+	}
+	return c.startAt
 }
 
 func (c *consumer) stop() {
@@ -309,6 +321,9 @@ func (c *consumer) commit() {
 		for _, p := range resp.Topics[0].Partitions {
 			if p.ErrorCode != 0 { // She sends no heartbeats, so a fault can end her membership.
 				return errors.Join(kerr.ErrorForCode(p.ErrorCode), c.join(ctx))
+			}
+			if c.home == nil {
+				c.home, c.known = c.site, len(c.assigned)
 			}
 			offset := c.positions[p.Partition].offset
 			c.commits[p.Partition], c.finished[p.Partition] = offset, max(offset, c.finished[p.Partition])

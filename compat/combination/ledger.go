@@ -37,7 +37,8 @@ type write struct {
 	record
 	partition partition
 	outcome   outcome
-	sent      time.Time // no later than the record's timestamp
+	sent      time.Time // no later than the write, and the record's timestamp unless it is backfilled
+	backfill  bool      // its timestamp had expired when it was sent, which must not shorten its retention
 	matches   bool      // it passes the filter of views and groups
 	notBefore time.Time
 	malformed bool // its delay header is not a time

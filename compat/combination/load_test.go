@@ -142,6 +142,7 @@ func (p *producer) draw() *write {
 		partition: partition{p.topic.name, int32(key % partitionCount)},
 		sent:      time.Now().Truncate(time.Millisecond), matches: p.rng.IntN(2) == 0,
 	}
+	w.backfill = w.partition.number == 0 && !compacts(p.topic.settings) && !isQueue(p.topic.settings)
 	for range 8 {
 		w.value += fmt.Sprintf("%016x", p.rng.Uint64())
 	}
@@ -164,6 +165,9 @@ func (p *producer) draw() *write {
 
 func (w *write) encode() *kgo.Record {
 	r := &kgo.Record{Topic: w.partition.topic, Partition: w.partition.number, Key: []byte(w.key), Timestamp: w.sent}
+	if w.backfill {
+		r.Timestamp = w.sent.AddDate(0, -1, 0)
+	}
 	header := func(key, value string) {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
 	}

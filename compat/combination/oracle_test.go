@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,6 +89,7 @@ func (o *oracle) play() {
 	o.round(both)
 	o.requireRemovals()
 
+	o.addPartitions(both)
 	o.round(o.plain)
 	o.round(o.plain)
 	o.write(o.featured) // The backlog of this round crosses the takeover.
@@ -122,6 +124,18 @@ func (o *oracle) play() {
 	}
 }
 
+// addPartitions grows the replicated topics while their groups are stopped. The copy must know that they are unread.
+func (o *oracle) addPartitions(all []*consumer) {
+	var topics []string
+	for _, c := range all {
+		if strings.Contains(c.topic, "-replicated") && !slices.Contains(topics, c.topic) {
+			topics = append(topics, c.topic)
+		}
+	}
+	o.Sluice("topic add-partitions --add 1 " + strings.Join(topics, " "))
+	o.Healthy()
+}
+
 func (o *oracle) blockingGroups() (groups []string) {
 	for _, f := range o.Health() {
 		if f.Kind == "retention_blocked" {
@@ -137,7 +151,7 @@ func (o *oracle) round(all []*consumer) {
 	o.read(all)
 }
 
-// write adds the same records to the topics of some consumers.
+// write adds the same records to the topics of some consumers. They are a backfill, with timestamps that have expired.
 func (o *oracle) write(all []*consumer) {
 	producer := o.newSender(patience)
 	defer producer.stop()
@@ -145,7 +159,8 @@ func (o *oracle) write(all []*consumer) {
 	o.layout(o.Site).EachPartition(func(p kadm.PartitionDetail) {
 		at := partition{p.Topic, p.Partition}
 		for i := 0; i < 6 && !o.mayBeOffline(p) && slices.ContainsFunc(all, func(c *consumer) bool { return c.topic == p.Topic }); i++ {
-			records = append(records, &kgo.Record{Topic: p.Topic, Partition: p.Partition, Value: fmt.Append(nil, p.Partition, "/", o.written[at])})
+			value := fmt.Append(nil, p.Partition, "/", o.written[at])
+			records = append(records, &kgo.Record{Topic: p.Topic, Partition: p.Partition, Value: value, Timestamp: time.Now().AddDate(0, -1, 0)})
 			o.written[at]++
 		}
 	})
