@@ -52,9 +52,9 @@ func TestRestrictionsReachOtherSpellings(t *testing.T) {
 			"listener.name.plaintext.gssapi.sasl.jaas.config": fmt.Sprintf("%s required keyTab=%q principal=%q;",
 				authn.KerberosModule, kerberostest.File(t, kerberostest.Keytab(key)), key.Principal),
 		})
-		logIn := func(account string, want *kerr.Error) *client {
+		logIn := func(account, loginName string, want *kerr.Error) *client {
 			a := kerberostest.NewAttempt("Chris@A.TEST", key, time.Now())
-			a.AddPAC(kerberostest.PAC(account, "", key.Value()))
+			a.AddPAC(kerberostest.PAC(account, loginName, key.Value()))
 			c := r.selectMechanism("GSSAPI")
 			c.authenticate(a.Token())
 			wantCode(t, "the login", c.authenticate(a.Choice(1)).ErrorCode, want)
@@ -71,7 +71,7 @@ func TestRestrictionsReachOtherSpellings(t *testing.T) {
 		binding.Host = acl.Wildcard
 		r.addACLs(binding)
 
-		session, withoutAccount := logIn("Christine", nil), logIn("", nil)
+		session, withoutAccount := logIn("Christine", "", nil), logIn("", "", nil)
 		holder := r.logInWithToken(session.createToken("", ""))
 		describe(session, nil)
 		describe(holder, nil)
@@ -87,7 +87,17 @@ func TestRestrictionsReachOtherSpellings(t *testing.T) {
 			c.send(kmsg.NewPtrMetadataRequest())
 			c.wantClosed("a request of a blocked account")
 		}
-		logIn("Christine", kerr.SaslAuthenticationFailed)
+		logIn("Christine", "", kerr.SaslAuthenticationFailed)
 		describe(withoutAccount, nil)
+
+		binding.Principal = "User:CHRIS"
+		r.addACLs(binding)
+		describe(withoutAccount, kerr.TopicAuthorizationFailed)
+
+		// A second name shows that the realm's tickets need a PAC.
+		logIn("Christine", "chris@a.test", kerr.SaslAuthenticationFailed)
+		withoutAccount.send(kmsg.NewPtrMetadataRequest())
+		withoutAccount.wantClosed("a request of a session without a PAC")
+		logIn("", "", kerr.SaslAuthenticationFailed)
 	})
 }

@@ -37,6 +37,10 @@ func (r *Request) rejectRevoked() bool {
 		r.Close("")
 		return true
 	}
+	if identity := l.identity.Load(); identity != nil && identity.LacksRequiredPAC() {
+		r.Close("") // The client's next login is rejected, and audited with the reason.
+		return true
+	}
 
 	revoking := canDeleteLogin(kmsg.Key(r.Key))
 	if l.revoking.Load() != revoking {

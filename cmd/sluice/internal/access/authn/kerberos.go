@@ -21,10 +21,11 @@ const (
 
 // kerberosLogin is GSSAPI on one listener.
 type kerberosLogin struct {
-	service  *Service
-	acceptor *kerberos.Acceptor
-	rules    kerberosRules
-	host     string // of the principal; may be empty
+	service   *Service
+	principal kerberos.Principal
+	acceptor  *kerberos.Acceptor
+	rules     kerberosRules
+	host      string // of the principal; may be empty
 }
 
 func (l *loader) kerberos(settings scope, entries []JAASEntry) (*kerberosLogin, error) {
@@ -63,7 +64,7 @@ func (l *loader) kerberos(settings scope, entries []JAASEntry) (*kerberosLogin, 
 	}
 
 	acceptor, err := kerberos.NewAcceptor(principal, options["keyTab"], krb5, l.logger)
-	login := &kerberosLogin{service: l.service, acceptor: acceptor, rules: rules}
+	login := &kerberosLogin{service: l.service, principal: principal, acceptor: acceptor, rules: rules}
 	if len(principal.Components) == 2 {
 		login.host = principal.Components[1]
 	}
@@ -112,16 +113,18 @@ func (k *kerberosLogin) step(ctx context.Context, exchange *kerberos.Exchange, m
 	case unmapped != nil:
 		return Step{User: client.String(), Err: unmapped}
 	}
-	principal := userPrincipal(user).WithAliases(k.aliases(user, exchange.Account()))
-	return Step{User: user, Identity: &Identity{Principal: principal, Mechanism: kerberos.Mechanism}}
+
+	pacRequired, err := k.service.pacRealms.admit(k.principal, client, exchange.Account())
+	if err != nil {
+		return Step{User: user, Err: err}
+	}
+	principal := userPrincipal(user).WithAliases(k.aliases(user, exchange.Account().Names))
+	return Step{User: user, Identity: &Identity{Principal: principal, Mechanism: kerberos.Mechanism, pacRequired: pacRequired}}
 }
 
-// aliases returns the users that the rules make of an account's names. A ticket that names no account has none.
+// aliases returns the users that the rules make of an account's names. The user is always one of them, because a
+// ticket without a PAC does not show whether its KDC ignores case.
 func (k *kerberosLogin) aliases(user string, account []kerberos.Principal) acl.Aliases {
-	if len(account) == 0 {
-		return ""
-	}
-
 	principals := []string{userPrefix + user}
 	for _, name := range account {
 		if other, err := k.rules.apply(name); err == nil {

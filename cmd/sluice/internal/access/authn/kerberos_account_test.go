@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ func TestAccountNamesFollowTheRules(t *testing.T) {
 		name            string
 		aliases         acl.Aliases
 	}{
-		{client: "Chris@A.TEST", name: "User:Chris"},
+		{client: "Chris@A.TEST", name: "User:Chris", aliases: acl.NewAliases("User:chris")},
 		{client: "Chris@A.TEST", account: "Christine", name: "User:Chris", aliases: acl.NewAliases("User:chris", "User:christine")},
 		{
 			client: "Chris@B.TEST", account: "Christine", name: "User:Chris-partner",
@@ -32,4 +33,38 @@ func TestAccountNamesFollowTheRules(t *testing.T) {
 			t.Errorf("%+v: got %+v", c, id)
 		}
 	}
+}
+
+func TestRealmWithLoginNamesNeedsPACs(t *testing.T) {
+	s := newService(t, kerberosSettings(t, kerberosRulesKey+"=RULE:[1:$1]")...)
+	logIn := func(client string, pacs ...[]byte) Step {
+		a := kerberostest.NewAttempt(client, serviceKey, time.Now())
+		for _, pac := range pacs {
+			a.AddPAC(pac)
+		}
+		exchange := s.Listener("SASL_PLAINTEXT").Mechanisms[0].Start()
+		check(t, exchange(t.Context(), a.Token()).Err)
+		return exchange(t.Context(), a.Choice(1))
+	}
+	withoutLogon := kerberostest.PAC("", "", serviceKey.Value())
+	withOneName := kerberostest.PAC("christine", "", serviceKey.Value())
+
+	check(t, logIn("christine@A.TEST", withOneName).Err)
+	check(t, logIn("chris@A.TEST", withoutLogon).Err)
+	early, foreign := logIn("chris@A.TEST"), logIn("chris@B.TEST")
+	check(t, errors.Join(early.Err, foreign.Err))
+
+	check(t, logIn("bystander@A.TEST", kerberostest.PAC("bystander", "b@example.test", serviceKey.Value())).Err)
+	if !early.Identity.LacksRequiredPAC() || foreign.Identity.LacksRequiredPAC() {
+		t.Errorf("the realm's session ends: %v; another realm's: %v", early.Identity.LacksRequiredPAC(), foreign.Identity.LacksRequiredPAC())
+	}
+
+	check(t, s.Reload(map[string]string{kerberosRulesKey: "RULE:[1:$1]/L"}))
+	for i, step := range []Step{logIn("chris@A.TEST"), logIn("chris@a.test"), logIn("chris@A.TEST", withoutLogon)} {
+		if !errors.Is(step.Err, errNoPAC) || step.Identity != nil {
+			t.Errorf("login %d: got %+v", i, step)
+		}
+	}
+	check(t, logIn("christine@A.TEST", withOneName).Err)
+	check(t, logIn("chris@B.TEST").Err)
 }

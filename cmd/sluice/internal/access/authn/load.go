@@ -103,6 +103,7 @@ func (l *loader) load(o Options) error {
 		failureDelay: global.millis("connection.failed.authentication.delay.ms"),
 		hashing:      memory.NewSlots(max(runtime.GOMAXPROCS(0)/2, 1)),
 		replays:      new(kerberos.Replays),
+		pacRealms:    new(pacRealms),
 	}
 	if secret := global.get("delegation.token.secret.key"); secret != "" {
 		s.tokens = &Tokens{

@@ -67,6 +67,7 @@ func (s *Service) Reload(dynamic map[string]string) error {
 		l.service.uncertified.hashing = s.hashing
 	}
 	l.service.replays = s.replays
+	l.service.pacRealms = s.pacRealms
 	r.dynamic, r.keySets = dynamic, l.keySets
 	r.latest.Store(l.service)
 	return nil

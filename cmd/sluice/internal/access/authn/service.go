@@ -40,6 +40,8 @@ type Identity struct {
 	Expires   time.Time     // zero if the credential does not expire
 	// DisplayName is for people to read, and selects no rights. It may be empty.
 	DisplayName string
+
+	pacRequired *atomic.Bool // see LacksRequiredPAC
 }
 
 // ClientError is a login error whose text may be sent to the client. Other errors are for the operator only.
@@ -107,6 +109,7 @@ type Service struct {
 
 	acceptsTickets bool              // a client listener has GSSAPI
 	replays        *kerberos.Replays // of all listeners, and kept by Reload
+	pacRealms      *pacRealms        // likewise
 
 	// What any listener accepts, for HTTP.
 	plain []plainUsers

@@ -27,13 +27,22 @@ const (
 	maxBuffers = 64
 	// signatureTypeBytes precede a signature.
 	signatureTypeBytes = 4
+	// constructedLoginName is the flag of an account that has no user principal name of its own (MS-PAC, section 2.10).
+	constructedLoginName = 1
 )
 
 var errUnsignedPAC = errors.New("the ticket's PAC is not signed with the service's key")
 
-// accountNames returns the names that a ticket's PAC gives its owner, or nil if it gives none. Active Directory writes
-// the client's name into the ticket as it was typed, so only the PAC identifies the account.
-func (t ticketBody) accountNames(service key) ([]Principal, error) {
+// Account is the owner of a ticket according to its PAC. Active Directory writes the client's name into the ticket as it
+// was typed, so only the PAC identifies the account.
+type Account struct {
+	// Names is empty if the ticket has no PAC with logon information.
+	Names []Principal
+	// HasLoginName is true if the directory stores a user principal name beside the account's name.
+	HasLoginName bool
+}
+
+func (t ticketBody) account(service key) (Account, error) {
 	var failure error
 	for _, data := range t.pacs() {
 		account, login, err := readPAC(data, service)
@@ -41,10 +50,10 @@ func (t ticketBody) accountNames(service key) ([]Principal, error) {
 		case err != nil: // A client can add a PAC of its own, which must not hide the KDC's.
 			failure = err
 		case account != "":
-			return namesOf(principalOf(t.Client, t.Realm), account, login)
+			return accountOf(principalOf(t.Client, t.Realm), account, login)
 		}
 	}
-	return nil, failure
+	return Account{}, failure
 }
 
 func (t ticketBody) pacs() (all [][]byte) {
@@ -62,20 +71,20 @@ func (t ticketBody) pacs() (all [][]byte) {
 	return all
 }
 
-// namesOf rejects a computer that has left the $ out of its name, because any user may be able to create the computer admin$.
-func namesOf(client Principal, account, login string) ([]Principal, error) {
+// accountOf rejects a computer that has left the $ out of its name, because any user may be able to create the computer admin$.
+func accountOf(client Principal, account, login string) (Account, error) {
 	if len(client.Components) == 1 && strings.EqualFold(client.Components[0]+"$", account) {
-		return nil, fmt.Errorf("the ticket for %.200q belongs to the account %.200q: log in with that name", client, account)
+		return Account{}, fmt.Errorf("the ticket for %.200q belongs to the account %.200q: log in with that name", client, account)
 	}
 
 	names := []Principal{{Components: []string{account}, Realm: client.Realm}}
-	if other := ParsePrincipal(login, ""); strings.EqualFold(other.Realm, client.Realm) && len(other.Components) == 1 {
+	if other := ParsePrincipal(login, ""); strings.EqualFold(other.Realm, client.Realm) {
 		names = append(names, Principal{Components: other.Components, Realm: client.Realm})
 	}
-	return names, nil
+	return Account{Names: names, HasLoginName: login != ""}, nil
 }
 
-// readPAC returns the account's name and its user principal name. Both are empty for a PAC without logon information,
+// readPAC returns the account's name and its own user principal name. Both are empty for a PAC without logon information,
 // such as that of an MIT KDC. It verifies the signature first, because the library allocates whatever a buffer claims.
 func readPAC(data []byte, service key) (account, login string, err error) {
 	defer contain(&err)
@@ -98,6 +107,9 @@ func readPAC(data []byte, service key) (account, login string, err error) {
 	var names pac.UPNDNSInfo
 	if encoded := buffer(parsed, parsed.Data, loginNameBuffer); encoded != nil && names.Unmarshal(encoded) != nil {
 		return "", "", errMalformed
+	}
+	if names.Flags&constructedLoginName != 0 {
+		return logon.EffectiveName.Value, "", nil
 	}
 	return logon.EffectiveName.Value, names.UPN, nil
 }

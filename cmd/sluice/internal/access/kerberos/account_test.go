@@ -20,16 +20,17 @@ func TestAccountNames(t *testing.T) {
 			pacs   [][]byte
 			want   string
 		}{
-			"no PAC":           {client: "Christine", want: "[]"},
-			"no logon":         {client: "Christine", pacs: [][]byte{signed("", "")}, want: "[]"},
-			"login name":       {client: "Chris", pacs: [][]byte{signed("christine", "chris@a.test")}, want: "[christine@A.TEST chris@A.TEST]"},
-			"other suffix":     {client: "Christine", pacs: [][]byte{signed("christine", "chris@b.test")}, want: "[christine@A.TEST]"},
-			"computer":         {client: "operator$", pacs: [][]byte{signed("OPERATOR$", "")}, want: "[OPERATOR$@A.TEST]"},
-			"computer as user": {client: "operator", pacs: [][]byte{signed("OPERATOR$", "")}, want: rejected},
-			"forged":           {client: "Christine", pacs: [][]byte{forged}, want: rejected},
-			"forged first":     {client: "Christine", pacs: [][]byte{forged, signed("", ""), signed("christine", "")}, want: "[christine@A.TEST]"},
-			"truncated":        {client: "Christine", pacs: [][]byte{signed("christine", "")[:200]}, want: rejected},
-			"huge table":       {client: "Christine", pacs: [][]byte{{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}}, want: rejected},
+			"no PAC":               {client: "Christine", want: "[]"},
+			"no logon":             {client: "Christine", pacs: [][]byte{signed("", "")}, want: "[]"},
+			"login name":           {client: "Chris", pacs: [][]byte{signed("christine", "chris@a.test")}, want: "[christine@A.TEST chris@A.TEST]"},
+			"service's login name": {client: "christine", pacs: [][]byte{signed("christine", "app/host@a.test")}, want: "[christine@A.TEST app/host@A.TEST]"},
+			"other suffix":         {client: "Christine", pacs: [][]byte{signed("christine", "chris@b.test")}, want: "[christine@A.TEST]"},
+			"computer":             {client: "operator$", pacs: [][]byte{signed("OPERATOR$", "")}, want: "[OPERATOR$@A.TEST]"},
+			"computer as user":     {client: "operator", pacs: [][]byte{signed("OPERATOR$", "")}, want: rejected},
+			"forged":               {client: "Christine", pacs: [][]byte{forged}, want: rejected},
+			"forged first":         {client: "Christine", pacs: [][]byte{forged, signed("", ""), signed("christine", "")}, want: "[christine@A.TEST]"},
+			"truncated":            {client: "Christine", pacs: [][]byte{signed("christine", "")[:200]}, want: rejected},
+			"huge table":           {client: "Christine", pacs: [][]byte{{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}}, want: rejected},
 		} {
 			a := kerberostest.NewAttempt(c.client+"@A.TEST", service, noon)
 			for _, pac := range c.pacs {
@@ -38,7 +39,7 @@ func TestAccountNames(t *testing.T) {
 
 			x := acceptor.Start(new(Replays))
 			_, _, err := x.Step(a.Token(), noon)
-			got := fmt.Sprint(x.Account())
+			got := fmt.Sprint(x.Account().Names)
 			if err != nil {
 				got = rejected
 			}

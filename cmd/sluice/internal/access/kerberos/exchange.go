@@ -25,7 +25,7 @@ type Exchange struct {
 
 	state    exchangeState
 	client   Principal
-	account  []Principal
+	account  Account
 	key      key // of the wrap tokens
 	sequence uint32
 }
@@ -38,8 +38,8 @@ func (x *Exchange) Client() (owner Principal, known bool) {
 	return x.client, len(x.client.Components) > 0
 }
 
-// Account returns the names of the client's account in the ticket's PAC. It is empty for a ticket without them.
-func (x *Exchange) Account() []Principal { return x.account }
+// Account returns the client's account according to the ticket's PAC.
+func (x *Exchange) Account() Account { return x.account }
 
 // Step handles the client's next message. An error ends the login, and is meant for the operator.
 func (x *Exchange) Step(message []byte, now time.Time) (challenge []byte, done bool, err error) {
@@ -90,7 +90,7 @@ func (x *Exchange) accept(token []byte, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.account, err = ticket.accountNames(serviceKey); err != nil {
+	if x.account, err = ticket.account(serviceKey); err != nil {
 		return nil, err
 	}
 	x.sequence = uint32(proof.SeqNumber)

@@ -29,7 +29,7 @@ func littleEndian[T uint16 | uint32](values ...T) []byte {
 }
 
 // PAC returns a PAC as a read-only domain controller signs it. The account's name must have nine ASCII characters. If it is
-// empty, the PAC has no logon information.
+// empty, the PAC has no logon information. Without a login name, one is constructed and marked as such.
 func PAC(account, loginName string, signer types.EncryptionKey) []byte {
 	const (
 		buffers     = 4
@@ -40,7 +40,13 @@ func PAC(account, loginName string, signer types.EncryptionKey) []byte {
 	signatureBytes := cipher.GetHMACBitLength() / 8
 	unsigned := slices.Concat(littleEndian(uint32(cipher.GetHashID())), make([]byte, signatureBytes+2))
 	logon := bytes.ReplaceAll(must(hex.DecodeString(testdata.MarshaledPAC_Kerb_Validation_Info)), utf16(recordedAccount), utf16(account))
-	names := slices.Concat(littleEndian(uint16(2*len(loginName)), 12, 0, 12, 0, 0), utf16(loginName))
+
+	var flags uint16
+	if loginName == "" {
+		loginName = account + "@a.test"
+		flags = 1
+	}
+	names := slices.Concat(littleEndian(uint16(2*len(loginName)), 12, 0, 12, flags, 0), utf16(loginName))
 
 	kinds := [buffers]uint32{6, 7, 12, 1}
 	if account == "" {

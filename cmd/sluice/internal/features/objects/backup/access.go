@@ -122,7 +122,7 @@ func authorizeHidden(authorizer *authz.Authorizer, actor audit.Actor, topics []*
 // authorize checks that a client could create the whole plan with Kafka's APIs. Jobs keep their old authors.
 func (pl *plan) authorize(authorizer *authz.Authorizer, actor audit.Actor) error {
 	p := permissions{authorizer: authorizer, actor: actor, denial: authorizeCluster(authorizer, actor)}
-	if p.denial == nil && pl.old.ACLs().Blocked(actor.Principal.String()) != nil {
+	if p.denial == nil && pl.old.ACLs().BlockOn(actor.Principal) != nil {
 		return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "the backup blocks %q; restore it as another administrator", actor.Principal.String())
 	}
 	pl.needTopics(&p)
