@@ -13,17 +13,16 @@ const monitorAdvice = "; for a scraper or probe without a login, set sluice.http
 	"or set sluice.http.metrics=all"
 
 // hidesNames reports whether Kafka clients need a login or a permission to list topics and groups, which metrics name too.
-// A dedicated controller has no client listener, but it has users if its brokers do.
 func (s *Server) hidesNames() bool {
 	a := &s.o.Access
-	return a.LoginRequired || a.SASL || a.ACLs
+	return a.LoginRequired || a.SASL || a.ACLs || s.brokerListeners().secured
 }
 
-// byOrigin serves local and remote requests with different handlers.
-func byOrigin(local, remote http.Handler) http.Handler {
+// guardNames passes remote requests to another handler while names are hidden.
+func (s *Server) guardNames(open, remote http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if isLocal(r) {
-			local.ServeHTTP(w, r)
+		if isLocal(r) || !s.hidesNames() {
+			open.ServeHTTP(w, r)
 			return
 		}
 		remote.ServeHTTP(w, r)
@@ -32,12 +31,12 @@ func byOrigin(local, remote http.Handler) http.Handler {
 
 // forRemoteMonitors requires Describe on the cluster. A rejection names the settings that admit a scraper without a login.
 func (s *Server) forRemoteMonitors(next http.Handler) http.Handler {
-	in := scope{setting: "sluice.http.metrics", value: RecordsAll, denied: kerr.ClusterAuthorizationFailed}
-	if s.o.MonitoringOnly && s.o.Access.SASL {
-		in.value = RecordsLocal
-	}
-
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		in := scope{setting: "sluice.http.metrics", value: RecordsAll, denied: kerr.ClusterAuthorizationFailed}
+		if s.o.MonitoringOnly && (s.o.Access.SASL || s.brokerListeners().secured) {
+			in.value = RecordsLocal
+		}
+
 		c, rejected := s.identify(r, in, s.o.Access.allowsHostOfProgram(r))
 		if rejected == nil {
 			if err := c.require(in.denied, acl.Cluster(), acl.Describe); err != nil {

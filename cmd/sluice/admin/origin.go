@@ -48,7 +48,8 @@ func localAdvice(r *http.Request) string {
 // A proxy on this machine may have ended TLS. A container's host reaches a published port through the gateway's address.
 func (s *Server) exposesLogin(r *http.Request) bool {
 	a := &s.o.Access
-	if !a.SASL || !a.LoginsUseTLS || r.TLS != nil || loopback(r.RemoteAddr) {
+	protected := a.LoginsUseTLS || s.brokerListeners().loginsUseTLS
+	if !a.SASL || !protected || r.TLS != nil || loopback(r.RemoteAddr) {
 		return false
 	}
 	if loopback(hostOf(r)) && a.ContainerHost.IsValid() && httpserver.AddrOf(r) == a.ContainerHost {

@@ -152,11 +152,11 @@ func (s *Server) routes() (main, monitoring httpserver.Site) {
 		open := s.o.Access.forMonitors(h)
 		monitoring.Probes.Handle(pattern, open)
 		switch metrics := s.o.Access.Metrics; {
-		case metrics == RecordsAll || pattern == "GET /livez" || (metrics == "" && !s.hidesNames()):
+		case metrics == RecordsAll || pattern == "GET /livez":
 		case metrics == "" && pattern == "GET /readyz":
-			open = byOrigin(open, s.o.Access.forMonitors(http.HandlerFunc(s.readyzWithoutNames)))
+			open = s.guardNames(open, s.o.Access.forMonitors(http.HandlerFunc(s.readyzWithoutNames)))
 		case metrics == "":
-			open = byOrigin(open, s.forRemoteMonitors(h))
+			open = s.guardNames(open, s.forRemoteMonitors(h))
 		case pattern == "GET /readyz":
 			open = s.o.Access.forMonitors(http.HandlerFunc(s.readyzWithoutNames))
 		default:
