@@ -70,7 +70,7 @@ func (c *apiClient) blockUsers() {
 }
 
 func (c *apiClient) produceRecords() {
-	const body = ` {"value_encoding":"json","idempotent":true,"records":[{"key":"k","value":{"a":1},"headers":[{"key":"h","value":null}]}]}`
+	const body = ` {"value_encoding":"json","records":[{"key":"k","value":{"a":1},"headers":[{"key":"h","value":null}]}]}`
 	c.expect(`POST topics {"name":"events","partitions":1,"replicas":1}`, 201, `"partitions":1`)
 	c.expect("POST topics/events/records?dry_run=true"+body, 200, `^\[\]$`)
 	c.expect("POST topics/events/records"+body, 201, `"partition":0,"offset":0`)

@@ -17,7 +17,8 @@ import (
 
 func postRecord(b *cluster.Broker, topic, value string) int {
 	url := b.HTTP() + "/api/v1/topics/" + topic + "/records"
-	status, _, _ := site.Request(http.MethodPost, url, fmt.Sprintf(`{"records": [{"value": %q}]}`, value)) // The status is then 0.
+	body := fmt.Sprintf(`{"idempotent": false, "records": [{"value": %q}]}`, value) // Older callers send the field, which is ignored.
+	status, _, _ := site.Request(http.MethodPost, url, body)                        // The status is then 0.
 	return status
 }
 

@@ -593,7 +593,6 @@ components:
         value_schema: {type: string, description: 'Encodes JSON with a version of TOPIC-value: latest, a number or id:N.'}
         key_message: &message {type: string, description: The name of a Protobuf message. The default is the first.}
         value_message: *message
-        idempotent: {type: boolean, description: "Has no effect, because every write is idempotent."}
     NewRecord:
       type: object
       required: [value]

@@ -39,7 +39,7 @@ type newRecords struct {
 	ValueSchema    string            `json:"value_schema"`
 	KeyMessage     string            `json:"key_message"`
 	ValueMessage   string            `json:"value_message"`
-	Idempotent     bool              `json:"idempotent"` // ignored, because every write is
+	Idempotent     bool              `json:"idempotent"` // accepted for older callers; every write is
 }
 
 type newRecord struct {
