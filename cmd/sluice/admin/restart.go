@@ -13,6 +13,8 @@ type Restart struct {
 	Safe bool              `json:"safe"`
 	// Replaceable is Safe for a restart with another configuration, which makes the check of the present one void.
 	Replaceable bool `json:"replaceable"`
+	// ACLs means that ACLs or blocks are stored, so another configuration must set authorizer.class.name.
+	ACLs bool `json:"acls"`
 	// Reasons say why not. Notes say what cannot be helped: partitions that need this broker however well the
 	// others are.
 	Reasons []string `json:"reasons"`

@@ -132,7 +132,7 @@ func (n *Node) restart(ctx context.Context, node kafkaproto.NodeID) (admin.Resta
 		return responses
 	})
 	g := judge(node, n.withOwn(others, rehearsing))
-	a := admin.Restart{Node: node, Reasons: []string{}, Notes: []string{}}
+	a := admin.Restart{Node: node, ACLs: img.ACLs().Len() > 0, Reasons: []string{}, Notes: []string{}}
 	because := func(list *[]string, is bool, format string, args ...any) {
 		if is {
 			*list = append(*list, fmt.Sprintf(format, args...))

@@ -30,7 +30,7 @@ func TestKubernetesSafeguards(t *testing.T) {
 	t.Parallel()
 	newKubelet(t, time.Second).runSteps([]chartStep{
 		{"open release", upgradeOpenRelease}, {"failed stop", startAfterFailedStop}, {"fewer replicas", lowerReplicasWithoutDrain},
-		{"empty seeds", emptySeeds}, {"rollback of TLS", rollBackTLS},
+		{"empty seeds", emptySeeds}, {"rollback of TLS", rollBackTLS}, {"authorizer", dropAuthorizer},
 	})
 }
 
@@ -240,5 +240,31 @@ func rollBackTLS(k *kubelet) {
 	k.must("DELETE", namespaced+"/secrets?labelSelector="+url.QueryEscape(pending), "", nil)
 	k.finish(k.helm("rollback", "sluice", "2"), true)
 	k.finish(k.helm("rollback", "sluice", "1"), true)
+	k.latest["sluice-0"].host.consume()
+}
+
+// dropAuthorizer turns logins off while an ACL is stored.
+func dropAuthorizer(k *kubelet) {
+	k.installOnce(artifact(k.t, ".tgz"), quickPods, "--set=replicas=3")
+	k.createSecret("admin", map[string]string{"password": "the password"})
+	k.finish(k.upgrade("sluice", withSASL), true)
+	k.latest["sluice-0"].host.run("sluice", "acl", "create", "--principal=shop", "--producer", "--topic=orders", "--timeout=1m")
+
+	const (
+		withoutSASL = "--set=sasl.enabled=false"
+		choice      = `config.authorizer\.class\.name=`
+	)
+	before := k.uids(operatedPods[:3]...)
+	k.finish(k.helm("rollback", "sluice"), false)
+	contains(k.t, k.latest["sluice-check-rollback"].process.output(), choice)
+	k.must("DELETE", namespaced+"/secrets?labelSelector="+url.QueryEscape("status=pending-rollback"), "", nil)
+
+	k.finish(k.upgrade("sluice", withoutSASL, withoutPolicy), false)
+	contains(k.t, k.latest["sluice-check-scale"].process.output(), choice)
+	if !slices.Equal(k.uids(operatedPods[:3]...), before) {
+		k.t.Error("a refused revision has replaced a pod")
+	}
+
+	k.finish(k.upgrade("sluice", withoutSASL, withoutPolicy, "--set="+choice), true)
 	k.latest["sluice-0"].host.consume()
 }

@@ -977,6 +977,7 @@ components:
         node: {type: integer, format: int32}
         safe: {type: boolean}
         replaceable: {type: boolean, description: Whether it is safe if the node gets another configuration}
+        acls: {type: boolean, description: "Whether ACLs or blocks are stored, so that a node needs authorizer.class.name"}
         reasons: {type: array, items: {type: string}, nullable: true}
         notes: {type: array, items: {type: string}, nullable: true}
     Transaction:

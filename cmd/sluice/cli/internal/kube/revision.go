@@ -33,6 +33,8 @@ type Revision struct {
 	Closes []string
 	// Choice names the values that would.
 	Choice string
+	// LacksAuthorizer means that its nodes have no authorizer.class.name, not even an empty one.
+	LacksAuthorizer bool
 }
 
 // peerSecurity is one way in which two brokers can connect.
@@ -57,7 +59,7 @@ func OfHook(name string, getenv func(string) string) (Release, error) {
 	return r, nil
 }
 
-// CheckRevision returns ErrRefused if the revision would split the cluster or cut off its clients.
+// CheckRevision returns ErrRefused if the revision would split the cluster, stop its nodes or cut off its clients.
 // The first of the StatefulSets is that of the brokers.
 func (r Release) CheckRevision(ctx context.Context, names []string) error {
 	if r.Revision == nil {
@@ -72,8 +74,35 @@ func (r Release) CheckRevision(ctx context.Context, names []string) error {
 		if err := r.Revision.checkPeers(s); err != nil {
 			return err
 		}
+		if err := r.Revision.checkAuthorizer(ctx, s); err != nil {
+			return err
+		}
 	}
 	return r.checkPorts(ctx, *r.Revision, names[0])
+}
+
+// checkAuthorizer refuses nodes that would reject their clients, and then their start, because of stored ACLs.
+// The first pod that responds decides. It needs no login, which a revision without SASL lacks.
+func (next Revision) checkAuthorizer(ctx context.Context, s statefulSet) error {
+	if !next.LacksAuthorizer {
+		return nil
+	}
+
+	for _, p := range s.pods {
+		var answer struct{ ACLs bool }
+		_, body, err := probe(ctx, p, restartPath)
+		if err != nil || json.Unmarshal(body, &answer) != nil {
+			continue
+		}
+		if !answer.ACLs {
+			return nil
+		}
+
+		return fmt.Errorf("%w: the cluster has ACLs, and the brokers of that revision would have no authorizer; keep sasl.enabled=true. "+
+			`To allow every client everything, run "helm upgrade" with --set 'config.authorizer\.class\.name=', `+
+			"and remove that value when you turn logins on again", ErrRefused)
+	}
+	return nil
 }
 
 // checkPeers compares the revision with each running pod, or with the template if none runs.

@@ -97,11 +97,10 @@ func TestSizeCountsClaimsWithoutAStatefulSet(t *testing.T) {
 	}
 }
 
-func TestWaitNamesTheFailedChecks(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "[-] quorum: no leader\n[!] disk: slow\n[-] replicas: 2 are behind\nnot ready", http.StatusServiceUnavailable)
-	}))
-	defer server.Close()
+// podResponding returns a pod whose monitoring port has one response to every request.
+func podResponding(t *testing.T, status int, body string) pod {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, status) }))
+	t.Cleanup(server.Close)
 	host, port, err := net.SplitHostPort(server.Listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +111,33 @@ func TestWaitNamesTheFailedChecks(t *testing.T) {
 	if err := json.Unmarshal([]byte(`{"containers":[{"ports":[{"name":"monitoring","containerPort":`+port+`}]}]}`), &p.Spec); err != nil {
 		t.Fatal(err)
 	}
+	return p
+}
 
+func TestRevisionNeedsAnAuthorizerForStoredACLs(t *testing.T) {
+	down := podWith("a down")
+	starting := podResponding(t, http.StatusServiceUnavailable, "this broker is not serving")
+	with := podResponding(t, http.StatusConflict, `{"acls": true}`)
+	without := podResponding(t, http.StatusOK, `{"acls": false}`)
+
+	for name, c := range map[string]struct {
+		pods           []pod
+		lacks, refused bool
+	}{
+		"ACLs":            {pods: []pod{down, starting, with}, lacks: true, refused: true},
+		"no ACLs":         {pods: []pod{without}, lacks: true},
+		"an authorizer":   {pods: []pod{with}},
+		"no pod responds": {pods: []pod{down, starting}, lacks: true},
+	} {
+		err := Revision{LacksAuthorizer: c.lacks}.checkAuthorizer(t.Context(), statefulSet{pods: c.pods})
+		if errors.Is(err, ErrRefused) != c.refused {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestWaitNamesTheFailedChecks(t *testing.T) {
+	p := podResponding(t, http.StatusServiceUnavailable, "[-] quorum: no leader\n[!] disk: slow\n[-] replicas: 2 are behind\nnot ready")
 	d := decide([]statefulSet{{pods: []pod{p}}}, nil)
 	if d.unready == nil {
 		t.Fatalf("the decision is %+v", d)

@@ -181,6 +181,8 @@ func (r *Roll) replace(ctx context.Context, p pod) error {
 	return r.call(ctx, http.MethodPost, path+"/eviction", fmt.Appendf(nil, eviction, p.Metadata.Name, options), nil)
 }
 
+const restartPath = "/api/v1/safe-to-restart"
+
 // brokerClient uses no proxy.
 var brokerClient = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 
@@ -219,7 +221,7 @@ func failedChecks(ctx context.Context, p pod) string {
 
 // askBroker treats a broker that does not respond as one that may be serving.
 func askBroker(ctx context.Context, p pod) verdict {
-	status, body, err := probe(ctx, p, "/api/v1/safe-to-restart")
+	status, body, err := probe(ctx, p, restartPath)
 	if err != nil {
 		return verdict{obstacle: err.Error()}
 	}

@@ -76,6 +76,7 @@ subjects:
 {{- $current := dict "tls" .Values.tls.enabled "secret" $secret }}
 {{- $previous := dict "tls" (and .Values.tls.enabled (not .Values.peer.allowPlaintext)) "secret" (.Values.peer.previousSecret | default $secret) }}
 {{- $access := include "sluice.access" . | fromJson }}
-{{- dict "rollback" $rollback "peers" (list $current $previous) "closes" $access.closes "choice" $access.choice | toJson }}
+{{- $authorizer := or .Values.sasl.enabled (hasKey (.Values.config | default dict) "authorizer.class.name") (contains "AUTHORIZER_CLASS_NAME" (toJson .Values.extraEnv)) }}
+{{- dict "rollback" $rollback "peers" (list $current $previous) "closes" $access.closes "choice" $access.choice "lacksAuthorizer" (not $authorizer) | toJson }}
 {{- end }}
 {{- end }}
