@@ -143,10 +143,12 @@ registry:
   allowAnonymous: false
   service: {type: ClusterIP, annotations: {}}
 
-# It takes effect only if the cluster's network plugin enforces policies. The external port stays open, and the peer port is closed.
+# It takes effect only if the cluster's network plugin enforces policies. The external port stays open.
+# Policies add up, so it would open ports that your own policies close: set enabled=false if you have some.
 # An upgrade that would begin to close a port to other namespaces fails until enabled=false, clients or monitoring makes that choice.
 networkPolicy:
   # true, false or auto. auto is true, but opens the console or registry that has an Ingress, a NodePort or a LoadBalancer to all.
+  # It also opens every port to the release's namespace, unless clients leaves that out. true closes the peer port to other pods.
   enabled: auto
   # The NetworkPolicy peers that may use Kafka, the console and the registry, such as
   #   [{podSelector: {}}, {namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}}]

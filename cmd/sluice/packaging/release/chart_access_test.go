@@ -83,6 +83,29 @@ func TestChartNetworkPolicy(t *testing.T) {
 	}
 }
 
+// TestChartCutsOffNoPortInItsNamespace: a mesh tunnels through a port of its own, and the refusal names only other namespaces.
+func TestChartCutsOffNoPortInItsNamespace(t *testing.T) {
+	t.Parallel()
+	const clients = "--set-json=networkPolicy.clients="
+	everyPort := func(r ingressRule) bool {
+		return len(r.Ports) == 0 && len(r.From) == 1 && string(r.From[0]) == `{"podSelector":{}}`
+	}
+
+	for values, want := range map[string]bool{
+		"--set=replicas=3": true,
+		withSASL:           true,
+		clients + `[{"podSelector":{}},{"namespaceSelector":{}}]`: true,
+
+		clients + `[{"podSelector":{"matchLabels":{"app":"shop"}}}]`: false,
+		clients + "[]":                     false,
+		"--set=networkPolicy.enabled=true": false,
+	} {
+		if got := slices.ContainsFunc(render(t, values)["NetworkPolicy/sluice"].Spec.Ingress, everyPort); got != want {
+			t.Errorf("with %q, the namespace reaches every port: %t", values, got)
+		}
+	}
+}
+
 // TestChartOpensOnlyPodsWithLogins: an upgrade applies its policies before it replaces the first pod.
 func TestChartOpensOnlyPodsWithLogins(t *testing.T) {
 	t.Parallel()

@@ -32,6 +32,6 @@ Who may reach the ports, as JSON:
 {{- $what := ternary "clients and metrics scrapers" (ternary "clients" "metrics scrapers" (has "9092" $closes)) (eq (len $closes) 2) }}
 {{- $choice := printf "this upgrade would cut off %s in other namespaces. To do that, add --set-json '%s'. " $what (join "," $settings) }}
 {{- $choice = print $choice `To admit a namespace, add {"namespaceSelector":{"matchLabels":{"kubernetes.io/metadata.name":"NAMESPACE"}}} to such a list. ` }}
-{{- $choice = print $choice "To have no network policy, add --set networkPolicy.enabled=false" }}
+{{- $choice = print $choice "To have no network policy, or only your own, add --set networkPolicy.enabled=false" }}
 {{- merge $access (dict "closed" $closed "closes" $closes "choice" $choice) | toJson }}
 {{- end }}

@@ -13,10 +13,13 @@ spec:
   podSelector: {{ toJson $servers.podSelector }}
   policyTypes: [Ingress]
   ingress:
-    # This names no ports, because a service mesh may tunnel through one of its own.
-    - from: {{ list $servers $hooks | toJson }}
+    {{- $auto := not (kindIs "bool" (.Values.networkPolicy | default dict).enabled) }}
+    {{- $namespace := dict "podSelector" dict }}
+    {{- $clients := hasKey $access "clients" | ternary $access.clients (list $namespace) }}
+    # This names no ports, because a service mesh may tunnel through one of its own, and config may open others.
+    - from: {{ and $auto (has $namespace $clients) | ternary (list $namespace) (list $servers $hooks) | toJson }}
     {{- /* A rule with an empty list of peers would admit everyone. */}}
-    {{- with hasKey $access "clients" | ternary $access.clients (list (dict "podSelector" dict)) }}
+    {{- with $clients }}
     - from: {{ toJson . }}
       ports: [{port: 9092}, {port: 8080}, {port: 8081}]
     {{- end }}
@@ -30,7 +33,7 @@ spec:
     {{- range $service, $port := dict "console" 8080 "registry" 8081 }}
     {{- with get $.Values $service }}
     {{- $published := or (ne .service.type "ClusterIP") (dig "ingress" "host" "" .) }}
-    {{- if and .enabled $published (not (kindIs "bool" ($.Values.networkPolicy | default dict).enabled)) }}
+    {{- if and .enabled $published $auto }}
     - ports: [{port: {{ $port }}}]
     {{- end }}
     {{- end }}
