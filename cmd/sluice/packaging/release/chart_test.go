@@ -139,7 +139,8 @@ func TestChartEmptyVolume(t *testing.T) {
 
 func TestChartScaleUp(t *testing.T) {
 	t.Parallel()
-	n, one, four := newNetwork(t), render(t, "--set=replicas=1"), render(t, "--set=replicas=4")
+	const anyDisk = `--set=config.sluice\.balancer\.min\.free\.percent=0` // The pods use the host's disk.
+	n, one, four := newNetwork(t), render(t, anyDisk, "--set=replicas=1"), render(t, anyDisk, "--set=replicas=4")
 	four["Secret/sluice-peer"] = one["Secret/sluice-peer"]
 	pods := []*pod{n.startPod(one, 0, nil)}
 	pods[0].roundTrip()
@@ -149,6 +150,15 @@ func TestChartScaleUp(t *testing.T) {
 	pods[0] = n.startPod(four, 0, pods[0])
 	n.awaitPods(pods)
 	pods[3].consume()
+
+	// The topic of the single broker gets two more replicas.
+	eventually(t, func() error {
+		text := pods[3].run("sluice", "topic", "describe", "orders", "-ojson", "--timeout=1m")
+		if !strings.Contains(text, `"replicas": 3`) {
+			return fmt.Errorf("the topic has not got three replicas: %s", text)
+		}
+		return nil
+	})
 }
 
 func tlsSecret(t testing.TB, moreNames ...string) object {

@@ -105,7 +105,10 @@ sluice.schema.registry.listeners: "{{ $scheme }}:8081"
 
 {{/* The settings that .Values.config may override. */}}
 {{- define "sluice.defaults" -}}
-default.replication.factor: {{ min 3 .Values.replicas }}
+{{- /* Images before 0.13 default to 1. An explicit 1 would keep the topics of a single broker from growing with replicas. */}}
+{{- if ge (int .Values.replicas) 3 }}
+default.replication.factor: 3
+{{- end }}
 {{- /* The image opens this port on all interfaces. kubectl port-forward reaches loopback. */}}
 sluice.http.listeners: 127.0.0.1:8080
 {{- if .Values.sasl.enabled }}
