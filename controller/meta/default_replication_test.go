@@ -76,10 +76,12 @@ func TestTopicsOfAFormingCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		level    feature.Level
 		settings map[string]string
+		later    map[string]string // replaces the settings once the topics exist
 		want     map[string]int
 	}{
 		"unset":     {level: feature.Level13, want: map[string]int{"unset": 3, "one": 1, "lowered": 1, "chosen": 2}},
 		"set to 1":  {level: feature.Level13, settings: map[string]string{config.ReplicationKey: "1"}, want: map[string]int{"unset": 1}},
+		"then to 1": {level: feature.Level13, later: map[string]string{config.ReplicationKey: "1"}, want: map[string]int{"unset": 1}},
 		"old level": {level: feature.Level12, want: map[string]int{"unset": 1}},
 	} {
 		m := newMachine(t, c.settings)
@@ -98,6 +100,7 @@ func TestTopicsOfAFormingCluster(t *testing.T) {
 			{Name: "unset", Partitions: 3, Replication: -1}, {Name: "one", Partitions: 1, Replication: 1},
 			{Name: "lowered", Partitions: 1, Replication: -1}, {Name: "chosen", Partitions: 1, Replication: -1},
 		}})
+		m.env.Static = m.env.Static.With("restart", c.later)
 		join(2)
 		m.do(t, GrowInternalTopics{Provisional: true})
 		reassign("chosen", 1, 2)
@@ -116,7 +119,7 @@ func TestTopicsOfAFormingCluster(t *testing.T) {
 
 		for topic, want := range c.want {
 			for n, p := range m.image.Topic(topic).Partitions {
-				if len(p.Target()) != want || m.image.Topic(topic).Provisional() {
+				if len(p.Target()) != want || m.image.Topic(topic).Provisional() != (c.later != nil) {
 					t.Errorf("%s: %s-%d has the replicas %v, want %d", name, topic, n, p.Target(), want)
 				}
 			}
