@@ -25,6 +25,9 @@ func (s *Static) ListenersWith(dynamic map[string]string, clustered bool) ([]Lis
 	if s.IsDedicatedController() && len(after.client) > 0 {
 		return nil, nil, errors.New("a dedicated controller cannot have client listeners")
 	}
+	if _, set := s.values["listeners"]; !set {
+		before.widen(after)
+	}
 	err = errors.Join(before.checkChange(after), s.checkHTTPChange(next, before, after), s.checkPeerChange(next, clustered))
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; edit the configuration file and restart the broker instead", err)
@@ -37,6 +40,16 @@ func (s *Static) ListenersWith(dynamic map[string]string, clustered bool) ([]Lis
 		}
 	}
 	return after.client, slices.DeleteFunc(warnings, func(w Warning) bool { _, ok := dynamic[w.Key]; return !ok }), nil
+}
+
+// widen moves the default listener to all interfaces if next has it there. They include its loopback address.
+func (set listenerSet) widen(next listenerSet) {
+	for i, l := range set.client {
+		l.Host = ""
+		if slices.Contains(next.client, l) {
+			set.client[i] = l
+		}
+	}
 }
 
 func (set listenerSet) checkChange(next listenerSet) error {

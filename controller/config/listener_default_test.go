@@ -29,3 +29,27 @@ func TestDefaultListenerIsOpenOnlyForOtherHosts(t *testing.T) {
 		}
 	}
 }
+
+func TestDynamicListenersReplaceTheDefault(t *testing.T) {
+	for _, c := range []struct {
+		file     map[string]string
+		dynamic  string
+		accepted bool
+	}{
+		{dynamic: "PLAINTEXT://:9092,EXTRA://:9094", accepted: true},
+		{dynamic: "PLAINTEXT://127.0.0.1:9092,EXTRA://:9094", accepted: true},
+		{dynamic: "PLAINTEXT://:9095,EXTRA://:9094"},
+		{file: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:9092"}, dynamic: "PLAINTEXT://:9092,EXTRA://:9094"},
+	} {
+		static, _, err := NewStatic(Layer{Name: "file", Values: c.file})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		dynamic := map[string]string{"listeners": c.dynamic, protocolMapKey: "PLAINTEXT:PLAINTEXT,EXTRA:PLAINTEXT"}
+		open, _, err := static.ListenersWith(dynamic, false)
+		if accepted := err == nil && len(open) == 2; accepted != c.accepted {
+			t.Errorf("%s over %v: %v, %v", c.dynamic, c.file, open, err)
+		}
+	}
+}
