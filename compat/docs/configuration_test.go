@@ -82,6 +82,8 @@ func typeName(k config.Key) string { return strings.ToLower(k.Type.String()) }
 
 func defaultOf(k config.Key) string {
 	switch {
+	case k.DefaultRule != "":
+		return k.DefaultRule
 	case k.Null:
 		return "unset"
 	case k.Default == "":

@@ -68,6 +68,8 @@ type Key struct {
 	// Default is the text of the default; Null means that there is no value by default.
 	Default string
 	Null    bool
+	// DefaultRule describes a default that depends on the cluster or on other settings. The manual shows it in place of Default.
+	DefaultRule string
 	// Valid bounds the values beyond their type.
 	Valid Valid
 	// Doc is what DescribeConfigs and the documentation show.

@@ -64,9 +64,8 @@ var netKeys = []Key{
 		Doc: "If set to * or to the data directory, the broker gets no new replicas. Only the dynamic setting has an effect.",
 	},
 	{
-		Name: ReplicationKey, Type: Int, Default: "1",
-		Doc: "The replication factor of topics created without one. If unset, it is 3 in a cluster of three or more brokers. " +
-			"A single-node broker uses 1.",
+		Name: ReplicationKey, Type: Int, Default: "1", DefaultRule: "3, or 1 with fewer than three brokers",
+		Doc: "The replication factor of topics created without one. A single-node broker uses 1.",
 	},
 	{
 		Name: "delete.topic.enable", Type: Bool, Default: "true",
@@ -87,8 +86,9 @@ var netKeys = []Key{
 	},
 	{
 		Name: "listeners", Type: List, Default: "PLAINTEXT://:9092", Update: PerBroker, FeatureLevel: 5,
-		Doc: "The addresses to listen on, as NAME://host:port; an empty host means all interfaces. Outside the images, the default " +
-			"binds only loopback unless an advertised address, a seed or the peer listener names another host.",
+		DefaultRule: "PLAINTEXT on port 9092 of loopback",
+		Doc: "The addresses to listen on, as NAME://host:port; an empty host means all interfaces. The default binds all " +
+			"interfaces in the images, or if an advertised address, a seed or the peer listener names another host.",
 	},
 	{
 		Name: "max.connection.creation.rate", Type: Int, Default: "2147483647", Valid: atLeast(0),

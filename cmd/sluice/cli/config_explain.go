@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -23,6 +24,8 @@ type keyPage struct {
 	Kafka     bool     `json:"kafka"`                  // false: Sluice's own
 	Effect    bool     `json:"effect"`                 // false: accepted, without effect
 	Doc       string   `json:"doc"`
+
+	defaultRule string
 }
 
 func (e *env) configExplainCommand() *cobra.Command {
@@ -87,7 +90,7 @@ func keyPages(name string) []keyPage {
 func keyPageOf(k *config.Key, scope string) keyPage {
 	p := keyPage{
 		Name: k.Name, Scope: scope, Type: strings.ToLower(k.Type.String()), Values: k.Valid.Text,
-		Altered: "at run time", Kafka: !k.Ours, Effect: !k.Inert, Doc: k.Doc,
+		Altered: "at run time", Kafka: !k.Ours, Effect: !k.Inert, Doc: k.Doc, defaultRule: k.DefaultRule,
 	}
 	if !k.Null {
 		p.Default = &k.Default
@@ -109,7 +112,7 @@ func (p keyPage) text(w io.Writer) {
 	if p.Doc != "" {
 		fmt.Fprintf(w, "  %s\n", p.Doc)
 	}
-	fmt.Fprintf(w, "  default: %s\n", valueText(p.Default, false))
+	fmt.Fprintf(w, "  default: %s\n", cmp.Or(p.defaultRule, valueText(p.Default, false)))
 	if len(p.DefaultOf) > 0 {
 		fmt.Fprintf(w, "  default from: %s\n", strings.Join(p.DefaultOf, ", "))
 	}
