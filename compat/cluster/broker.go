@@ -63,6 +63,8 @@ type Broker struct {
 	peer    string
 	// registry is the address of the schema registry, or "".
 	registry string
+	// file, if set, has all settings.
+	file string
 }
 
 // Start builds the binary if need be, starts a broker and waits until it is ready. The
@@ -135,9 +137,21 @@ func (b *Broker) DataDir() string { return filepath.Join(b.options.Dir, "data") 
 // PID is the process id of the running or last child, 0 before the first; any goroutine may ask.
 func (b *Broker) PID() int { return int(b.pid.Load()) }
 
+// UseFile makes the broker start from a properties file with this text, and with no other setting.
+func (b *Broker) UseFile(text string) {
+	b.t.Helper()
+	b.file = filepath.Join(b.options.Dir, "server.properties")
+	if err := os.WriteFile(b.file, []byte(text), 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
 // arguments is the command line after the binary's name.
 func (b *Broker) arguments() []string {
 	arguments := []string{b.options.Command}
+	if b.file != "" {
+		return append(arguments, b.file)
+	}
 	overrides := append([]string{
 		"node.id=1",
 		"listeners=PLAINTEXT://" + b.options.Address,
