@@ -2,6 +2,7 @@ package security
 
 import (
 	"net/http"
+	"os"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,6 +41,22 @@ func TestStoredACLsNeedAChoice(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHealthNoticesThatTheSettingWasRemoved(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.New(t, 1, cluster.Options{})
+		b := s.Brokers[0]
+		file := "listeners=PLAINTEXT://" + b.Address() + "\nlog.dirs=" + b.DataDir() + "\nsuper.users=User:ANONYMOUS\n"
+		b.UseFile(file + withAuthorizer)
+		s.Start()
+		s.Sluice(protectPayroll)
+
+		b.UseFile(file)
+		cleared := s.Problem("restart_would_fail")
+		b.UseFile(file + emptyAuthorizer)
+		cleared()
+	})
 }
 
 func TestRestoreOfACLsNeedsAChoice(t *testing.T) {
@@ -98,7 +115,33 @@ func TestBrokerWithoutTheSettingServesNoRecords(t *testing.T) {
 		last.Restart()
 		closed()
 
+		last.Kill()
+		s.Must(os.RemoveAll(last.DataDir()))
+		last.Restart()
+		closed()
+
 		turnOn(last)
 		s.Poll("the last broker to serve clients", responds)
+	})
+}
+
+// TestControllerWithoutTheSettingKeepsTheClusterUp has an authorizer only on the brokers.
+func TestControllerWithoutTheSettingKeepsTheClusterUp(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		controllers, brokers := cluster.NewSeparate(t, 1, 1, cluster.Options{ReadyWithin: site.Patience, Overrides: []string{secretFile(t, "only")}})
+		brokers[0].Override(withAuthorizer)
+		brokers[0].Override("super.users=User:admin")
+		brokers[0].Override("allow.everyone.if.no.acl.found=true")
+		cluster.StartAll(t, append(controllers, brokers...))
+
+		s := site.Of(t, brokers...)
+		s.Sluice(protectPayroll)
+		s.Must(controllers[0].Stop())
+		s.Must(controllers[0].Launch())
+
+		s.Sluice("topic create orders")
+		s.Produce("orders", 0, 10)
+		s.Holds("orders", 0, 10)
+		s.Responds(controllers[0].HTTP(), "/readyz", http.StatusOK, "")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -166,6 +167,10 @@ func (r *rehearsal) read() (settings *config.Resolver, objections []string) {
 	settings.SetDynamic(img.BrokerConfig(""), img.BrokerConfig(strconv.Itoa(int(r.n.controller.NodeID()))))
 	if _, err = check(settings, dir); err != nil {
 		objections = slices.Compact(strings.Split(err.Error(), "\n"))
+	}
+	// If the setting was removed, each restart of a rolling one would close a broker to clients, and the last would fail.
+	if (authz.Nodes{Image: img, Static: static}).Unenforced() && !o.Static.LacksAuthorizerChoice() {
+		objections = append(objections, fmt.Sprintf("%v: %s", authz.ErrUnenforced, authz.UnenforcedRemedy(config.AuthorizerKey)))
 	}
 	return settings, objections
 }
