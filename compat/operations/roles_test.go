@@ -274,6 +274,30 @@ func TestSoleBootstrapServer(t *testing.T) {
 	})
 }
 
+// TestSoleBootstrapServerWithReplicas starts a node that learns only from a probe that it would be alone.
+func TestSoleBootstrapServerWithReplicas(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		address, own := cluster.FreeAddress(t), cluster.FreeAddress(t)
+		_, port, _ := strings.Cut(own, ":")
+		b := cluster.New(t, cluster.Options{Address: address, ReadyWithin: site.Patience, Overrides: []string{
+			"process.roles=broker,controller", "controller.listener.names=CONTROLLER", "sluice.http.listeners=",
+			"listeners=PLAINTEXT://" + address + ",CONTROLLER://:" + port, "controller.quorum.bootstrap.servers=0.0.0.0:" + port,
+			"default.replication.factor=3",
+		}})
+
+		for range 2 { // The first start must leave nothing that counts as data.
+			if err := b.TryRestart(); err == nil || !strings.Contains(b.Output(), "set default.replication.factor=1") {
+				t.Fatalf("start: %v\n%s", err, b.Output())
+			}
+		}
+
+		b.Override("default.replication.factor=1")
+		b.Restart()
+		b.Override("default.replication.factor=3")
+		b.Restart()
+	})
+}
+
 // TestSharedTLSPorts replicates and serves clients over the same TLS ports.
 func TestSharedTLSPorts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -50,6 +50,8 @@ type broker struct {
 	temporary bool
 	// allInterfaces is true if dev's listeners bind all interfaces unless a setting names their host.
 	allInterfaces bool
+	// errAlone is node.Options.ErrAlone.
+	errAlone error
 	// underSystemd selects the advice and the exit statuses that suit a unit.
 	underSystemd bool
 	// inImage is true in Sluice's container images.
@@ -124,7 +126,7 @@ func (e *env) serve(b broker) error {
 	log, endStatus := e.startStatus(b)
 	n, err := node.Start(e.ctx, node.Options{
 		Static: static, Warnings: b.warnings, Dir: b.dir, Logger: log, Version: version(), Machine: e.surroundings.Machine,
-		WrapFS: b.wrapFS(wrapFS), Reread: b.reread, JoinOnly: kube.JoinOnly(e.getenv),
+		WrapFS: b.wrapFS(wrapFS), Reread: b.reread, JoinOnly: kube.JoinOnly(e.getenv), ErrAlone: b.errAlone,
 		OnFailed: func(err error) {
 			select {
 			case failed <- err:
@@ -179,6 +181,9 @@ func (e *env) settings(b *broker) (*config.Static, error) {
 	}
 
 	b.warnings = loaded.Warnings
+	if loaded.ErrAlone != nil {
+		b.errAlone = usagef("invalid configuration: %w", loaded.ErrAlone)
+	}
 	if loaded.KafkaFile != "" {
 		b.log.Info("read the configuration file of a Kafka image", "file", loaded.KafkaFile)
 		b.files = append(slices.Clip(b.files), loaded.KafkaFile)

@@ -51,6 +51,8 @@ type Options struct {
 	WrapFS func(vfs.FS) vfs.FS
 	// JoinOnly, if set, is the reason why a broker with seeds and an empty Dir must wait for its cluster, and bootstrap none.
 	JoinOnly string
+	// ErrAlone, if set, ends the start on an empty Dir if the only bootstrap server turns out to be this node.
+	ErrAlone error
 	// Machine lets a test replace the broker's other surroundings.
 	Machine Machine
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -45,7 +46,7 @@ func (n *Node) resolveSoleSeed(ctx context.Context, fsys vfs.FS, member bool) er
 		n.enter(admin.Starting, "cluster", "waiting for "+addr)
 		if ownPort {
 			if self, err := n.isSelf(ctx, addr); self || err != nil {
-				return err
+				return cmp.Or(err, n.o.ErrAlone)
 			}
 		}
 		n.o.Logger.Info("controller.quorum.bootstrap.servers names another node; joining its cluster. A single node accepts "+

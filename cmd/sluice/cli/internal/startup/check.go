@@ -109,9 +109,6 @@ func (r *reading) checkReplication(s *config.Static) {
 	if len(peer.Seeds) > 0 {
 		return
 	}
-	if sole, _ := s.SoleSeed(); sole != "" && !strings.HasPrefix(sole, r.in.Hostname+":") { // The start decides.
-		return
-	}
 
 	var keys, wanted, single []string
 	for _, key := range []string{
@@ -125,6 +122,16 @@ func (r *reading) checkReplication(s *config.Static) {
 		}
 	}
 
+	development := r.in.Development || r.in.image.development
+	if sole, _ := s.SoleSeed(); sole != "" && !strings.HasPrefix(sole, r.in.Hostname+":") { // The start decides.
+		if len(wanted) > 0 && !development {
+			r.errAlone = fmt.Errorf("%s names only this node, and a single node keeps ONE REPLICA despite %s: to form a cluster, "+
+				"list the controllers of all nodes there; for a single node, set %s",
+				r.asWritten("controller.quorum.bootstrap.servers"), strings.Join(wanted, ", "), strings.Join(single, " and "))
+		}
+		return
+	}
+
 	key, reason := r.unusedClusterSetting(s)
 	r.explain(key)
 	fix := fmt.Sprintf("to form a cluster, set %s=HOST1:%d,HOST2:%[2]d,HOST3:%[2]d (the peer listeners of its brokers)",
@@ -134,7 +141,7 @@ func (r *reading) checkReplication(s *config.Static) {
 	}
 
 	rejectOutsideDevelopment := r.rejectNewf
-	if r.in.Development || r.in.image.development {
+	if development {
 		rejectOutsideDevelopment = r.warnf
 	}
 

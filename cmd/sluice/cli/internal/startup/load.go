@@ -66,6 +66,8 @@ type Result struct {
 	Warnings []config.Warning
 	// KafkaFile is the path of the file of a Kafka image that was read, if any.
 	KafkaFile string
+	// ErrAlone, if set, rejects a new data directory once the start finds that config.Static.SoleSeed is this node.
+	ErrAlone error
 }
 
 // Load reads the configuration. It writes no file.
@@ -121,6 +123,7 @@ func translate(in Input) (Result, error) {
 	if err == nil {
 		r.checkValues(result.Static)
 		r.checkReplication(result.Static)
+		result.ErrAlone = r.errAlone
 		r.checkImageDefaults(result.Static)
 		r.checkUnreadFiles()
 		r.checkAccess(result.Static)
@@ -245,6 +248,7 @@ type reading struct {
 	translated []string // keys whose value differs from the literal reading
 	explained  []string // unknown or inert keys that have a specific warning or error
 	problems   []error
+	errAlone   error            // see Result.ErrAlone
 	unlessUsed []config.Warning // see rejectNewf
 	warnings   []config.Warning
 }
