@@ -58,7 +58,7 @@ func (e entry) bindsItself() bool {
 
 // namesSubvolumeAbove reports whether the entry mounts the Btrfs subvolume that holds the root of m.
 func (e entry) namesSubvolumeAbove(m *mounts.Mount) bool {
-	shown := strings.Split(m.VFSOptions, ",")
+	shown := strings.Split(unescape(m.VFSOptions), ",")
 	return slices.ContainsFunc(e.options, func(option string) bool {
 		if name, ok := strings.CutPrefix(option, "subvol="); ok {
 			return slices.Contains(shown, "subvol="+filepath.Join("/", name))

@@ -148,6 +148,7 @@ func TestCheckMountsThatDependOnOthers(t *testing.T) {
 		"ReadWritePaths on a disk": {"/dev/a ~/vol xfs", "~/vol", mountTable{at(2, 1, 9, "~/vol", "/", ""), at(3, 2, 9, "~/vol", "/", "")}, ""},
 
 		"a subvolume at its place":      {"/dev/a ~/vol btrfs subvol=" + base[1:] + "/vol", "~/vol", mountTable{subvolume}, ""},
+		"a space in its name":           {`/dev/a ~/a\040b btrfs subvol=~/a\040b`, "~/a b", mountTable{at(2, 1, 8, "~/a b", "~/a b", `subvol=~/a\040b`)}, ""},
 		"the same by its id":            {"/dev/a ~/vol btrfs noatime,subvolid=257", "~/vol", mountTable{subvolume}, ""},
 		"ReadWritePaths on a subvolume": {"/dev/b ~/vol xfs", "~/vol", mountTable{subvolume}, "is not mounted"},
 	} {
