@@ -69,7 +69,7 @@ func present(path string) error {
 // checkStopped precedes a change of a data directory. It finds a broker whose lock file was removed.
 func checkStopped(dir string) error {
 	if _, missing := os.Stat(filepath.Join(dir, lockName)); missing != nil && datadir.IsServed(dir) {
-		return failf(exitConflict, "%s is in use by a broker; stop the broker first", dir)
+		return failf(exitConflict, `%s is in use by a broker, or by a program such as "flock -s" that holds a shared lock on it; stop that first`, dir)
 	}
 	return nil
 }

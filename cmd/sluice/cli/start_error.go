@@ -53,8 +53,14 @@ func (b *broker) startError(static *config.Static, err error) error {
 		return failf(exitFailed, "%w; %s", err, readOnlyAdvice(static, b.dir, err))
 	case errors.Is(err, syscall.EROFS) && inWALDir:
 		return failf(exitFailed, "%w; mount it writable, or copy the directory to another volume and set sluice.wal.dir to the copy", err)
+	case errors.Is(err, syscall.EROFS) && b.inImage && b.concernsData(err) && b.hasFile("meta.properties"):
+		return failf(exitFailed, "%w; %s has data, so its volume is mounted read-only or has failed: delete the pod or the container "+
+			"to mount it again, and replace the volume if that does not help", err, b.dir)
 	case errors.Is(err, syscall.EROFS) && b.inImage && b.concernsData(err):
 		return failf(exitFailed, "%w; mount a writable volume at %s, or set KAFKA_LOG_DIRS to a directory that has one", err, b.dir)
+	case errors.Is(err, vfs.ErrLocked) && !b.hasFile(lockName):
+		return failf(exitConflict, `data directory %s is in use by another broker, or by a program such as "flock -s" that holds `+
+			"a shared lock on it; stop that process, or choose another directory with --data", b.dir)
 	case errors.Is(err, vfs.ErrLocked):
 		return failf(exitConflict, "data directory %s is in use by another broker; "+
 			"stop that broker, or choose another directory with --data", b.dir)
@@ -100,6 +106,11 @@ func absolute(path string) string {
 // isOnPathOf reports whether an operation on a path may have been meant to create or use a directory.
 func isOnPathOf(path, dir string) bool {
 	return mounts.Within(path, absolute(dir)) || mounts.Within(absolute(dir), path)
+}
+
+func (b *broker) hasFile(name string) bool {
+	_, err := os.Stat(filepath.Join(b.dir, name))
+	return err == nil
 }
 
 // concernsData reports whether another data directory may avoid an error.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 func TestStartErrorAdvice(t *testing.T) {
@@ -42,6 +43,31 @@ func TestStartErrorAdvice(t *testing.T) {
 		strayAdvice := c.want != "--data" && strings.Contains(got.Error(), "--data")
 		if codeOf(got) != c.code || !strings.Contains(got.Error(), c.want) || strayAdvice {
 			t.Errorf("got status %d and %q, want %d and %q", codeOf(got), got, c.code, c.want)
+		}
+	}
+}
+
+func TestStartErrorAdviceFollowsTheDirectory(t *testing.T) {
+	static, _, err := config.NewStatic()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, c := range []struct {
+		err        error
+		file, want string
+	}{
+		{err: syscall.EROFS, file: "other", want: "KAFKA_LOG_DIRS"},
+		{err: syscall.EROFS, file: "meta.properties", want: "delete the pod"},
+		{err: vfs.ErrLocked, file: "other", want: "flock -s"},
+		{err: vfs.ErrLocked, file: lockName, want: "stop that broker"},
+	} {
+		b := broker{dir: t.TempDir(), inImage: true}
+		if err := os.WriteFile(b.dir+"/"+c.file, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := b.startError(static, c.err); !strings.Contains(got.Error(), c.want) {
+			t.Errorf("with the file %s: got %q, want the advice %q", c.file, got, c.want)
 		}
 	}
 }

@@ -55,7 +55,8 @@ func (f *addressFile) open(fsys vfs.FS, dir string, log *slog.Logger, peer strin
 	previous := f.book.Peer
 	f.moved = f.book.start(peer, seeds)
 	if f.moved {
-		log.Info("this broker's peer address and all its seeds have changed; it looks for its cluster only at the seeds", "previous", previous)
+		log.Info("this broker's peer address and all its seeds have changed; it looks for its cluster only at the seeds; "+
+			"if the other brokers still run at their old addresses, name one of those in the seeds and restart", "previous", previous)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -108,6 +109,10 @@ func (d *directories) markServed() error {
 // to a wrong data directory.
 func (d *directories) checkContent() error {
 	if err := quorum.Check(d.o.fs, d.o.Dir, d.o.Static); err != nil {
+		if volumes.IsAnonymous(d.o.Dir) {
+			return fmt.Errorf(`%w; this data is on an anonymous volume, so it can be from the previous container, `+
+				`and "docker compose up --renew-anon-volumes" discards it with all its records`, err)
+		}
 		return err
 	}
 

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -56,8 +57,8 @@ func (n *Node) listenForPeers(c *cluster, fsys vfs.FS) error {
 		n.keys.periodically(c.tcp.Reauthorize)
 	}
 	if datadir.WorldReadable(p.SecretFile) && !isContainerSecret(p.SecretFile) {
-		n.o.Logger.Warn("sluice.peer.secret.file is readable by all local users, who could join as a broker; run chmod o-r on it",
-			"file", p.SecretFile)
+		n.o.Logger.Warn("sluice.peer.secret.file is readable by all local users, who could join as a broker; chown it to this "+
+			"broker's user, and then run chmod o-r on it", "file", p.SecretFile, "uid", os.Geteuid())
 	}
 	if len(o.Secret) == 0 && o.TLS == nil && authn.Required(n.o.Static) {
 		n.o.Logger.Warn("clients must authenticate, but any local process can join as a broker; set sluice.peer.secret.file")
@@ -124,10 +125,15 @@ func unguardedListener(p config.Peer, l config.Listener) error {
 
 // unguarded is the sentence that says what to set.
 func unguarded(what string) error {
+	inCompose := ""
+	if mounts.HasEngineMarker() {
+		inCompose = "; in a Compose file, give each broker the variable `KAFKA_SLUICE_PEER_SECRET_FILE: /run/secrets/peer` and " +
+			"`secrets: [peer]`, add `secrets: {peer: {environment: PEER_SECRET}}` at the top level, and set PEER_SECRET in .env"
+	}
 	return fmt.Errorf("%s, but peer authentication is not configured: set sluice.peer.secret.file to a file with "+
 		"the same secret, at least 16 bytes, on every broker; or enable mutual TLS with "+
 		"listener.security.protocol.map=CONTROLLER:SSL, controller.listener.names=CONTROLLER, "+
-		"ssl.keystore.location and ssl.truststore.location", what)
+		"ssl.keystore.location and ssl.truststore.location%s", what, inCompose)
 }
 
 func readSecret(file string) ([]byte, error) {

@@ -63,8 +63,9 @@ func (r Risk) Remedy() string {
 	case r.Fatal():
 		return fmt.Sprintf("set %s to a lasting place, such as below /var/lib/sluice", r.Setting) + otherwise
 	case r.Cause == AnonymousVolume:
-		return fmt.Sprintf(`stop the node, copy the files to the volume at %s with "docker cp -a", and set %s to that path; or, to start `+
-			`empty there and discard this node's records, set that alone and run "docker compose up --renew-anon-volumes"`, r.Unused, r.Setting) + otherwise
+		return fmt.Sprintf(`stop the node, run "docker run --rm --volumes-from CONTAINER sluice-dev:VERSION cp -a %s/. %s", and set %s `+
+			`to the latter path; or, to start empty there and discard this node's records, set that alone and run `+
+			`"docker compose up --renew-anon-volumes"`, r.Path, r.Unused, r.Setting) + otherwise
 	case r.Unused != "":
 		return fmt.Sprintf("stop the node, copy the files to the volume at %s, and set %s to that path", r.Unused, r.Setting) + otherwise
 	}

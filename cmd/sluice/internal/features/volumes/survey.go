@@ -24,6 +24,12 @@ func Survey(static *config.Static, dataDir string, defaultDir bool, files ...str
 	return l.risks()
 }
 
+// IsAnonymous reports whether a directory is on an anonymous volume, which Compose hands on to a service's next container.
+func IsAnonymous(dir string) bool {
+	table := mounts.Read()
+	return table.InContainer(mounts.HasEngineMarker()) && anonymousRoot.MatchString(table.Holding(resolve(dir)).Root)
+}
+
 func placesOf(static *config.Static, dataDir string) []Place {
 	places := []Place{{Name: "the data directory", Setting: "log.dirs", Path: resolve(dataDir)}}
 	if dir := static.Get("sluice.wal.dir"); dir != "" {
