@@ -28,6 +28,7 @@ func TestWords(t *testing.T) {
 		if name == "LICENSE" || name == "go.sum" {
 			return nil
 		}
+		text = bytes.ReplaceAll(text, []byte("/home/appuser"), nil) // the working directory of the development image
 		for i, p := range patterns {
 			for _, at := range p.FindAllIndex(text, 3) {
 				line := bytes.Count(text[:at[0]], []byte("\n")) + 1

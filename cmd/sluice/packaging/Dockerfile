@@ -31,6 +31,7 @@ ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin:/opt/bitnami/kafka/bin
 EXPOSE 8080/tcp 9092/tcp
 VOLUME /var/lib/sluice
 STOPSIGNAL SIGTERM
+WORKDIR /home/appuser
 ENTRYPOINT ["/usr/share/sluice/main"]
 CMD ["serve", "/etc/sluice/server.properties"]
 

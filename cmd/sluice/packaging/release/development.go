@@ -15,8 +15,11 @@ false fgrep find free getopt grep gunzip gzip head hostname id ip kill killall l
 nproc nslookup od paste pidof printf ps pwd readlink realpath rev rm rmdir sed seq setsid sha256sum sleep sort stat sync tail tar tee
 telnet test timeout top touch tr true uname uniq vi watch wc wget which whoami xargs yes`
 
+// workingDir is that of Confluent's image.
+const workingDir = "home/appuser"
+
 // editable maps each file in cmd/sluice/packaging/development to its places in the image. Start scripts overwrite these and
-// replace them with sed -i, so each place has a copy that any user can change.
+// replace them with sed -i, so each place has a copy that any user can change. The image's user owns it, for chmod +x.
 var editable = map[string][]string{
 	"run":    {"etc/confluent/docker/run", "etc/kafka/docker/run"},
 	"launch": {"etc/confluent/docker/launch", "etc/kafka/docker/launch", "opt/bitnami/scripts/kafka/run.sh"},
@@ -58,6 +61,8 @@ func developmentImage(s source, b build) (image, error) {
 		{name: "etc/nsswitch.conf", data: []byte("hosts: files dns\n")},
 		{name: "usr/local/bin", dir: true, mode: 0o755},
 		{name: "usr/sbin", dir: true, mode: 0o755},
+		{name: workingDir, dir: true, mode: 0o1777, owner: imageUser},
+		symlink(workingDir+"/opt", "opt"), // The images of Apache and Bitnami work in /, so their users write ./opt/kafka/bin.
 		symlink("sbin", "usr/sbin"),
 		symlink("usr/bin/pgrep", "usr/share/sluice/pgrep"),
 		symlink("usr/bin/sh", "usr/share/sluice/sh"), // It runs bash, as in Confluent's image, whose users write bash after sh -c.
@@ -71,6 +76,7 @@ func developmentImage(s source, b build) (image, error) {
 	// Kafka's images have no health check. One would fail in a container that runs a job, or whose listeners all need a
 	// login, and Testcontainers for Node.js would wait for its first run.
 	img.config.Healthcheck = nil
+	img.config.WorkingDir = "/" + workingDir
 	img.config.Entrypoint = []string{"/usr/share/sluice/main"}
 	img.config.Env[0] = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin:/opt/bitnami/kafka/bin"
 	img.config.Env = append(img.config.Env, "KAFKA_HOME=/opt/kafka", "BASH_ENV=/usr/share/sluice/signals")
@@ -93,7 +99,8 @@ func startScripts(s source) (tree, error) {
 			return nil, err
 		}
 		for _, name := range places {
-			f := file{name: name, mode: 0o777, data: bytes.ReplaceAll(text, []byte("/etc/confluent/docker"), []byte("/"+path.Dir(name)))}
+			data := bytes.ReplaceAll(text, []byte("/etc/confluent/docker"), []byte("/"+path.Dir(name)))
+			f := file{name: name, data: data, mode: 0o777, owner: imageUser}
 			if path.Ext(name) == ".properties" {
 				f.mode = 0o666
 			}
@@ -106,7 +113,7 @@ func startScripts(s source) (tree, error) {
 		if err != nil {
 			return nil, err
 		}
-		script := file{name: "usr/share/sluice/" + name, data: text, mode: 0o755}
+		script := file{name: "usr/share/sluice/" + name, data: text, mode: 0o755, owner: imageUser}
 		files = append(files, script)
 		if strings.Contains(name, "-server-") {
 			files = append(files, commandLinks(name, script.name)...)

@@ -163,6 +163,34 @@ func TestVolumesOfBothImages(t *testing.T) {
 	}
 }
 
+// TestAdviceAboutAnAnonymousVolume gives later containers the first one's volumes, as Compose and --volumes-from do.
+func TestAdviceAboutAnAnonymousVolume(t *testing.T) {
+	t.Parallel()
+	e, anonymous := newEngine(t), strings.Repeat("a", 64)+":"+dataDir
+	c := e.run(service{Volumes: []string{anonymous}})
+	c.awaitLog(readyLine)
+	c.produce("kafka:9092")
+	c.kill()
+
+	c = e.run(service{Volumes: []string{anonymous}, Environment: map[string]string{"KAFKA_NODE_ID": "7"}})
+	c.wait()
+	contains(t, c.log.String(), "--renew-anon-volumes")
+
+	both := []string{anonymous, "data:/var/lib/kafka/data"}
+	c = e.run(service{Volumes: both})
+	c.awaitLog(readyLine)
+	c.kill()
+	advice := regexp.MustCompile(`sluice-dev:VERSION (cp [^\\]*)`).FindStringSubmatch(c.log.String())
+	if advice == nil {
+		t.Fatal("the broker advises no copy")
+	}
+	e.run(service{Volumes: both, Command: strings.Fields(advice[1])}).wait()
+
+	c = e.run(service{Volumes: both[1:], Environment: map[string]string{"KAFKA_LOG_DIRS": "/var/lib/kafka/data"}})
+	c.awaitLog(readyLine)
+	c.consume("kafka:9092")
+}
+
 func TestKafkasDataStaysUntouched(t *testing.T) {
 	t.Parallel()
 	for _, environment := range []map[string]string{nil, {"KAFKA_LOG_DIRS": "/var/lib/kafka/data"}} {
@@ -205,6 +233,9 @@ func TestProgramsOfTheImages(t *testing.T) {
 		{"sluice", "kafka-storage format -t a -c " + configFile + " --feature a=1", "unknown flag: --feature", 1},
 		{"sluice-dev", "version", "sluice ", 0},
 		{"sluice-dev", "false", "", 1},
+		{"sluice-dev", "sh -c touch${IFS}a&&realpath${IFS}a", "/home/appuser/a", 0},
+		{"sluice-dev", "ls ./opt/kafka/bin", "kafka-topics.sh", 0},
+		{"sluice-dev", "chmod +x /etc/confluent/docker/run /opt/kafka/bin/kafka-server-start.sh", "", 0},
 		{"sluice-dev", "id appuser", "gid=0(root) groups=0(root),1000(appuser)", 0},
 		{"sluice-dev", "sh -c sluice${IFS}ls", `unknown command "ls"`, 2},
 		{"sluice-dev", "sh -c exit${IFS}3", "", 3},

@@ -148,13 +148,14 @@ func (e *engine) run(s service) *container {
 	tool(e.t, "sh", "-ec", `cp -al "$0" "$1"; rm -r "$1/etc" "$1/opt"; cp -a "$0/etc" "$0/opt" "$1"`, template, c.root)
 	mounts := c.createMounts(s, config)
 
-	chroot, err := exec.LookPath("chroot")
+	unshare, err := exec.LookPath("unshare")
 	check(e.t, err)
 	c.prefix = slices.Concat([]string{"env", "-i", "HOSTNAME=kafka"}, config.Env)
 	for name, value := range s.Environment {
 		c.prefix = append(c.prefix, name+"="+value)
 	}
-	c.prefix = append(c.prefix, chroot, "--userspec="+c.ids(cmp.Or(s.User, config.User)), c.root)
+	uid, gid, _ := strings.Cut(c.ids(cmp.Or(s.User, config.User)), ":")
+	c.prefix = append(c.prefix, unshare, "--root="+c.root, "--wd="+cmp.Or(config.WorkingDir, "/"), "--setuid="+uid, "--setgid="+gid)
 
 	argv := slices.Concat(s.Entrypoint, s.Command)
 	if s.Entrypoint == nil {

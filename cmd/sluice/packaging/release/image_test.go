@@ -101,6 +101,9 @@ func TestDockerfile(t *testing.T) {
 		c := unpackImageTo(t, target.image, root)
 		contains(t, stage(target.stage), "--from="+target.builder+" ", "USER "+c.User, "ENV "+strings.Join(c.Env, " ")+"\n",
 			"EXPOSE "+keys(c.ExposedPorts), "VOLUME "+keys(c.Volumes), "STOPSIGNAL "+c.StopSignal, "ENTRYPOINT "+list(c.Entrypoint), "CMD "+list(c.Cmd))
+		if c.WorkingDir != "" {
+			contains(t, stage(target.stage), "WORKDIR "+c.WorkingDir+"\n")
+		}
 		want := ""
 		if h := c.Healthcheck; h != nil {
 			want = fmt.Sprintf("HEALTHCHECK --interval=%s --timeout=%s --start-period=%s CMD %s", h.Interval, h.Timeout, h.StartPeriod, list(h.Test[1:]))

@@ -21,6 +21,8 @@ type file struct {
 	dir  bool
 	link string // the target, if this is a symbolic link
 	mode int64  // 0 means 0644
+	// owner is the id of the user and the group. Only the images have others than root.
+	owner int
 }
 
 func (f file) permissions() int64 { return cmp.Or(f.mode, 0o644) }
@@ -70,7 +72,7 @@ func (t tree) tar(modified time.Time) ([]byte, error) {
 	w := tar.NewWriter(&out)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		f := entries[name]
-		h := tar.Header{Name: name, Size: int64(len(f.data)), Mode: f.permissions(), ModTime: modified}
+		h := tar.Header{Name: name, Size: int64(len(f.data)), Mode: f.permissions(), ModTime: modified, Uid: f.owner, Gid: f.owner}
 		if f.dir {
 			h.Name, h.Typeflag = name+"/", tar.TypeDir
 		} else if f.link != "" {
