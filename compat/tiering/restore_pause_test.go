@@ -174,5 +174,6 @@ func TestDryRunPausesOnlyForLostRecords(t *testing.T) {
 		for _, topic := range []string{"trimmed", "deleted", "recreated", "erased", "untiered"} {
 			r.Expect(0, "paused until", "topic restore --dry-run "+topic)
 		}
+		r.Expect(4, "paused until", "topic restore --dry-run deleted --as clicks")
 	})
 }

@@ -158,12 +158,15 @@ func (e *env) restoreRequest(c *client, req restore.Request) (restore.Report, er
 	defer cancel()
 	retries, stop := context.WithTimeout(ctx, e.timeout)
 	defer stop()
+
+	var pausedUntilMs int64 // A request that fails can have paused the purges too.
 	report, err := retry.Value(retries, func() (restore.Report, error) {
 		raw, err := c.Request(ctx, &req)
 		if err != nil {
 			return restore.Report{}, err
 		}
 		resp := raw.(*restore.Response)
+		pausedUntilMs = max(pausedUntilMs, resp.PausedUntilMs)
 		if resp.ErrorCode == 0 {
 			return resp.Report, nil
 		}
@@ -173,6 +176,8 @@ func (e *env) restoreRequest(c *client, req restore.Request) (restore.Report, er
 		}
 		return restore.Report{}, err
 	})
+
+	report.PausedUntilMs = pausedUntilMs
 	return report, mirrorError(err)
 }
 
