@@ -234,7 +234,7 @@ var mutants = append([]mutant{
 	{"queue: a key does not block its next record", "controller/share/internal/window/keys.go", "return waits\n", "return false\n", queues(0)},
 	{"queue: a record is archived before its dead letter is written", "controller/share/deadletters.go",
 		"	log.WhenAppended(appended, done)\n", "	_ = appended\n	done(nil)\n", queues(0)},
-	{"queue: a delay ends early", "controller/share/internal/window/window.go", "min(due, maxValue)", "min(due-20, maxValue)", queues(0)},
+	{"queue: a delay ends early", "controller/share/internal/window/window.go", "min(due, undated-1)", "min(due-20, undated-1)", queues(0)},
 	{"queue: retention follows only one group", "cmd/sluice/internal/features/acked/plan.go", "min(target, finished)", "finished", queues(0)},
 	{"Produce with acks=all does not wait for the commit", "cmd/sluice/api/00_produce.go", "(op.acks == -1 || op.acks == 1", "(op.acks == 1",
 		queues(1)},
