@@ -83,6 +83,8 @@ func TestExpiryByAgeAtTheWrite(t *testing.T) {
 		"current":        {age: 0, stays: oneWeek},
 		"copied":         {age: 5 * oneDay, stays: 2 * oneDay},
 		"nearly expired": {age: oneWeek - time.Minute, stays: oneWeek / 10},
+		"just expired":   {age: oneWeek + 5*time.Hour, stays: oneWeek / 10},
+		"8 days old":     {age: 8 * oneDay, stays: oneWeek},
 		"backfill":       {age: 30 * oneDay, stays: oneWeek},
 	} {
 		for _, restart := range []bool{false, true} {
@@ -108,6 +110,14 @@ func TestBackfillAfterCurrentRecords(t *testing.T) {
 		t.Errorf("%d segments, want 2", n)
 	}
 	d.expiresIn(oneWeek)
+}
+
+// The oldest segments of a live topic expire while they are copied. They must not keep the later ones.
+func TestCopyOfALiveTopicKeepsItsSize(t *testing.T) {
+	d := newDatedLog(t, Config{SegmentBytes: 600, RetentionAge: oneWeek})
+	d.write(oneWeek + time.Hour)
+	d.write(5 * oneDay)
+	d.expiresIn(2 * oneDay)
 }
 
 func TestShortRetentionPurgesABackfill(t *testing.T) {

@@ -5,10 +5,10 @@ import "github.com/sluicelog/sluice/log/internal/segments"
 // A segment ages from its largest timestamp, so that a copy of a topic expires with the original. That alone would
 // delete a backfill seconds after its acknowledgement. With a retention of 7 days, for a segment written today:
 //
-//	largest timestamp   deleted in
-//	2 days ago          5 days
-//	6.9 days ago        0.7 days, the least after any write
-//	30 days ago         7 days, because it had expired when it was written
+//	largest timestamp     deleted in
+//	2 days ago            5 days
+//	6.3 to 7.7 days ago   0.7 days, the least after any write
+//	30 days ago           7 days, because it had long expired when it was written
 const (
 	// graceShare: a segment stays for one part in this many of the retention after its last write.
 	graceShare = 10
@@ -26,10 +26,17 @@ func (p Policy) tooOld(s segments.Info, nowMs int64) bool {
 	}
 
 	stay := p.AgeMs / graceShare
-	if s.WrittenMs-s.MaxTimestamp > p.AgeMs {
+	if isBackfill(s.MaxTimestamp, s.WrittenMs, p.AgeMs) {
 		stay = p.AgeMs
 	}
 	return nowMs-s.WrittenMs > stay
+}
+
+// isBackfill reports whether a timestamp had expired by more than the grace at its write. The oldest segment of a live
+// topic is always about to expire, and often has when a replica, a mirror or a file copy writes it. As a backfill it would
+// keep all later segments for the retention, and so double the partition's size.
+func isBackfill(timestamp, writtenMs, retentionMs int64) bool {
+	return writtenMs-timestamp-retentionMs/graceShare > retentionMs
 }
 
 // ageMs counts from the largest timestamp, or from the last write while that timestamp is in the future, because
@@ -48,11 +55,10 @@ func ageMs(s segments.Info, nowMs int64) int64 {
 // Active describes the segment that takes appends.
 type Active struct{ CreatedMs, MaxTimestamp int64 }
 
-// CutsShort reports whether a batch that has expired already would be deleted early with the unexpired records of the
+// CutsShort reports whether a batch of a backfill would be deleted early with the other records of the
 // active segment. It is false for a new segment, which limits the rolls that a mix of timestamps can cause.
 func (a Active) CutsShort(timestamp, retentionMs, nowMs int64) bool {
-	expired := func(ms int64) bool { return nowMs-ms > retentionMs }
-	if timestamp < 0 || !expired(timestamp) || expired(a.MaxTimestamp) {
+	if timestamp < 0 || !isBackfill(timestamp, nowMs, retentionMs) || isBackfill(a.MaxTimestamp, nowMs, retentionMs) {
 		return false
 	}
 	return nowMs-max(a.CreatedMs, a.MaxTimestamp) > retentionMs/rollShare

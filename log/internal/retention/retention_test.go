@@ -72,6 +72,8 @@ func TestCutsShort(t *testing.T) {
 		{name: "after a backfill", active: Active{CreatedMs: 9500, MaxTimestamp: 2}, timestamp: 1},
 		{name: "in a new segment", active: Active{CreatedMs: 9995, MaxTimestamp: 9500}, timestamp: 1},
 		{name: "an unexpired batch", active: Active{CreatedMs: 9500, MaxTimestamp: 9500}, timestamp: 9000},
+		{name: "a batch that has just expired", active: Active{CreatedMs: 9500, MaxTimestamp: 9500}, timestamp: 8900},
+		{name: "after records that have just expired", active: Active{CreatedMs: 9500, MaxTimestamp: 8950}, timestamp: 1, want: true},
 		{name: "no timestamp", active: Active{CreatedMs: 9500, MaxTimestamp: 9500}, timestamp: -1},
 	} {
 		if got := c.active.CutsShort(c.timestamp, retention, now); got != c.want {
