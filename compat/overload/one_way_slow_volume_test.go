@@ -5,6 +5,7 @@ package overload
 import (
 	"encoding/binary"
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
@@ -69,6 +70,58 @@ func TestSlowLeaderStopsBesideAFlood(t *testing.T) {
 
 				events.end()
 				events.verify()
+			})
+		})
+	}
+}
+
+// The leader's last sync outlasts the 10 s after which a container engine kills it.
+func TestSlowLeaderThatIsKilledInItsStopLosesNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startLedByFirst(t)
+		bubble.LimitDisk(r.Brokers[0], "bulk", 2<<20)
+		events := r.startLedger("bulk", 1)
+		r.flood()
+		time.Sleep(time.Second)
+
+		r.Brokers[0].Signal(syscall.SIGTERM)
+		time.Sleep(10 * time.Second)
+		r.Brokers[0].Kill()
+
+		events.end()
+		events.verify()
+		if len(events.failures) > 0 {
+			t.Errorf("%d sends have failed, first with: %v", len(events.failures), events.failures[0])
+		}
+	})
+}
+
+// A steady load with acks=0 exceeds the slow disk, which another topic cannot do without.
+func TestBacklogSparesPartitionsThatNeedTheDisk(t *testing.T) {
+	for name, c := range map[string]struct{ create, brokers string }{
+		"one replica":       {create: "-r 1", brokers: "1"},
+		"two replicas":      {create: "-r 2", brokers: "1,2"},
+		"all three in sync": {create: "-r 3 -c min.insync.replicas=3", brokers: "1,2,3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				r := startLedByFirst(t)
+				r.Sluice("topic create orders -p 1 " + c.create)
+				r.Sluice("partition move orders/0 --wait --to " + c.brokers)
+				r.Sluice("partition leader orders/0 1")
+				bubble.LimitDisk(r.Brokers[0], "bulk", 512<<10)
+
+				orders, producer := r.startLedger("orders", -1), r.withoutAcks("bulk")
+				for range 300 { // 1 MiB/s
+					producer.Produce(t.Context(), &kgo.Record{Value: make([]byte, 100<<10)}, nil)
+					time.Sleep(100 * time.Millisecond)
+				}
+
+				orders.end()
+				t.Logf("the longest write took %v", orders.longest)
+				if orders.longest > 10*time.Second || len(orders.failures) > 0 {
+					t.Errorf("the other topic has waited too long, or has failed: %v", orders.failures)
+				}
 			})
 		})
 	}

@@ -31,6 +31,7 @@ type admitter struct {
 	disabled  atomic.Bool // written under mu
 	hasPeers  atomic.Bool // another broker has been up
 	stopping  atomic.Bool
+	disk      neededDisk
 
 	mu         sync.Mutex
 	machine    *admission.Machine // nil before the first ticket
@@ -110,7 +111,9 @@ func (a *admitter) configureLocked() {
 
 	switch {
 	case a.hasPeers.Load():
-		a.machine.SetBurst(admission.Burst{Length: clusterBurst, Lasting: disabled, Stopping: a.stopping.Load()})
+		a.machine.SetBurst(admission.Burst{
+			Length: clusterBurst, Lasting: disabled, Stopping: a.stopping.Load(), DiskNeeded: a.disk.needed.Load(),
+		})
 	case a.stopping.Load():
 		a.machine.SetBurst(admission.Burst{Length: stoppingBurst, Lasting: true})
 	default:
@@ -128,6 +131,7 @@ func (a *admitter) armLocked() {
 }
 
 func (a *admitter) tick() {
+	a.disk.refresh(a.e)
 	appended, other := a.e.store.WorkBytes()
 	o := admission.Observation{
 		SyncCost:  a.e.store.SyncCost(),

@@ -338,6 +338,8 @@ var mutants = append([]mutant{
 		direct("compat/overload", "TestSlowVolumeKeepsTheOrderWithoutAcks")},
 	{"acks=0: a stop waits for a slow leader's long round", "replica/internal/admission/burst.go", "if m.burst.Stopping {", "if false {",
 		direct("compat/overload", "TestSlowLeaderStopsBesideAFlood")},
+	{"acks=0: a backlog delays partitions that need the disk", "replica/internal/admission/burst.go", "if m.burst.DiskNeeded {", "if false {",
+		direct("compat/overload", "TestBacklogSparesPartitionsThatNeedTheDisk")},
 	{"acks=0: a flood keeps its burst", "replica/internal/admission/burst.go", "	if m.burst.Lasting {", "	if true {",
 		direct("replica/internal/admission", "TestFloodIsBoundedInSeconds")},
 	{"a stop accepts writes between two attempts at a transfer", "replica/engine/replicated.go", "	if r.departure.closed.Load() {", "	if false {",

@@ -39,6 +39,8 @@ type Burst struct {
 	Lasting bool
 	// Stopping means that the broker shuts down.
 	Stopping bool
+	// DiskNeeded means that some partition cannot commit without this disk, so committed tickets must not pile up on it.
+	DiskNeeded bool
 }
 
 // flood is the time for which one-way tickets have been waiting.
@@ -88,6 +90,10 @@ func (m *Machine) isOneWayReady(now time.Duration, t *Ticket) bool {
 
 // excused returns the one-way bytes that do not count in the disk's window, because they are committed.
 func (m *Machine) excused(burst time.Duration) int64 {
+	if m.burst.DiskNeeded {
+		return 0
+	}
+
 	length := trailingBursts * burst
 	if m.burst.Stopping {
 		length = stoppingBursts * m.burst.Length
