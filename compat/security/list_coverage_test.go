@@ -52,7 +52,7 @@ func TestListsNameAnUnavailableShard(t *testing.T) {
 
 		web := httpOf(t, s.Brokers[0])
 		web.await("/api/v1/transactions?state=prepared", http.StatusServiceUnavailable, "__transaction_state-")
-		web.await("/api/v1/groups", http.StatusOK, `"name"`)
+		web.await("/api/v1/groups", http.StatusServiceUnavailable, "__consumer_offsets-")
 
 		queues := strings.Fields(rest.Try("queue list -o name").Stdout)
 		queue := queues[0]

@@ -89,13 +89,9 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 		w.Header().Add("Sluice-Deletes", strconv.QuoteToASCII(lost))
 	}
 	if request.Incomplete != nil {
-		markIncomplete(w, request.Incomplete)
+		w.Header().Set("Sluice-Incomplete", fmt.Sprintf("%+.500q", request.Incomplete.Error()))
 	}
 	sayJSON(w, request.Status, "application/json", request.Result)
-}
-
-func markIncomplete(w http.ResponseWriter, why error) {
-	w.Header().Set("Sluice-Incomplete", fmt.Sprintf("%+.500q", why.Error()))
 }
 
 // actAs runs an operation with a client that has the caller's identity. A GET starts again if it has to wait for memory.

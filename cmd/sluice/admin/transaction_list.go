@@ -25,7 +25,6 @@ const (
 type transactionLister struct{ slots *memory.Share }
 
 // list takes ?state=prepared. That listing needs no slot, because the recovery of applications waits for it.
-// It is never incomplete, because the recovery would take a missing transaction as ended.
 func (l transactionLister) list(r *http.Request, c *caller) (any, error) {
 	ctx, state := r.Context(), r.URL.Query().Get("state")
 	if state != "" && state != "prepared" {
@@ -41,6 +40,10 @@ func (l transactionLister) list(r *http.Request, c *caller) (any, error) {
 	listing, cancel := context.WithTimeout(ctx, relayWithin*2/3) // A broker that hangs must leave time to wait for memory.
 	defer cancel()
 	found, err := c.broker.Txns.Relay.List(listing, state != "")
+	if err != nil {
+		return nil, err
+	}
+
 	all, size := []twophase.Transaction{}, 0
 	for _, d := range found {
 		if !c.mayDescribe(acl.TransactionalID(d.ID)) {
@@ -52,19 +55,10 @@ func (l transactionLister) list(r *http.Request, c *caller) (any, error) {
 			size += listedTextCopies * len(p)
 		}
 	}
-	if err != nil && (len(all) == 0 || state != "") {
-		return nil, err
-	}
 	if size > freeListingBytes {
 		if err := memory.HoldFrom(ctx).Wait(ctx, size); err != nil {
 			return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "%v", err)
 		}
 	}
-	if err != nil {
-		return all, incompleteError{err}
-	}
 	return all, nil
 }
-
-// incompleteError is why elements are missing from a list that is still sent.
-type incompleteError struct{ error }

@@ -72,9 +72,7 @@ func (s *Server) relay(w http.ResponseWriter, r *http.Request, h relayed) {
 	if overQuota != nil {
 		err = overQuota
 	}
-	if errors.As(err, new(incompleteError)) {
-		markIncomplete(w, err)
-	} else if err != nil {
+	if err != nil {
 		var k *kerr.Error
 		if !errors.As(err, &k) {
 			k = kerr.UnknownServerError

@@ -10,8 +10,13 @@ import (
 
 func listLogDirs(ctx context.Context, c *service.Client, r *Request) ([]logdirs.Dir, error) {
 	dirs, err := logdirs.List(ctx, c, r.query["topic"]...)
+	if len(dirs) == 0 {
+		return dirs, err
+	}
+
+	r.Incomplete = err
 	logdirs.AddWAL(ctx, c, dirs)
-	return dirs, r.tolerate(err, len(dirs))
+	return dirs, nil
 }
 
 func clusterStatus(ctx context.Context, c *service.Client, _ *Request) (cluster.StatusReport, error) {

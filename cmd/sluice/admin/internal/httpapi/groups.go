@@ -9,9 +9,9 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
-func listGroups(ctx context.Context, c *service.Client, r *Request) ([]groups.Group, error) {
+func listGroups(ctx context.Context, c *service.Client, _ *Request) ([]groups.Group, error) {
 	all, err := groups.List(ctx, c)
-	if err = r.tolerate(err, len(all)); err == nil {
+	if err == nil {
 		_ = groups.AddLag(ctx, c, all) // The lag stays null.
 	}
 	return all, err

@@ -224,7 +224,6 @@ paths:
       responses:
         '200':
           description: OK
-          headers: {Sluice-Incomplete: {description: Why elements are missing, schema: {type: string}}}
           content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Group'}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/groups/{group}:
@@ -413,7 +412,6 @@ paths:
       responses:
         '200':
           description: OK
-          headers: {Sluice-Incomplete: {description: 'Why elements are missing; never with state=prepared', schema: {type: string}}}
           content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Transaction'}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/transactions/{id}:

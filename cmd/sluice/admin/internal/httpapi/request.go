@@ -16,7 +16,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
-	"github.com/sluicelog/sluice/kafkaproto/coverage"
 	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
@@ -31,7 +30,7 @@ type Request struct {
 	Deletes []string
 	// Undo says how to get back the deleted records of tiered topics, or is "". A failed request can have it too.
 	Undo string
-	// Incomplete is why elements are missing from a list, or nil.
+	// Incomplete is why a result may lack the part of a failed broker, or nil.
 	Incomplete error
 	// Registry acts as the caller. It must be set if the route produces.
 	Registry *schemas.Registry
@@ -91,15 +90,6 @@ func (r *Request) Run(ctx context.Context, c *service.Client) error {
 		r.Undo = ""
 	}
 	return err
-}
-
-// tolerate returns the error of a list only if it has no elements and a broker has failed.
-func (r *Request) tolerate(err error, elements int) error {
-	r.Incomplete = err
-	if elements == 0 && !coverage.IsGap(err) {
-		return err
-	}
-	return nil
 }
 
 func (r *Request) flag(name string) (bool, error) {
