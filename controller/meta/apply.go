@@ -68,7 +68,7 @@ func (r topicRecord) apply(i *Image) error {
 	i.addTopic(&Topic{
 		Name: r.Name, ID: tid, Version: r.Version, Config: r.Config,
 		Internal: IsInternal(r.Name), Partitions: r.Partitions, autoFailover: r.AutoFailover, author: r.Author, user: r.User,
-		provisional: r.Provisional,
+		provisional: r.Provisional, producersFrom: r.ProducersFrom,
 	})
 	return nil
 }

@@ -111,6 +111,9 @@ func (i *Image) putTopic(old, t *Topic) {
 	if old != nil {
 		t.autoFailover, t.user = old.autoFailover, cmp.Or(t.user, old.user)
 		t.provisional = old.staysProvisional(t.Partitions)
+		if old.producersFrom != nil && !hasSingleReplica(t.Partitions) {
+			t.producersFrom = old.producersFrom
+		}
 		t.author = authorFor(t.Config, cmp.Or(t.author, old.author))
 	}
 	i.byName = treeSet(i.byName, t.Name, t)

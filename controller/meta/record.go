@@ -84,6 +84,8 @@ type (
 		Author       *Author `json:"author,omitempty" level:"6"`
 		User         string  `json:"user,omitempty" level:"7"` // whose limit the topic counts towards
 		Provisional  bool    `json:"provisional,omitempty" level:"13"`
+		// ProducersFrom is the lowest producer id for which Image.HoldsHistoryOf can be true.
+		ProducersFrom *kafkaproto.ProducerID `json:"producersFrom,omitempty" level:"13"`
 	}
 	// viewRecord makes a topic that shows records of another one.
 	viewRecord struct {

@@ -45,7 +45,7 @@ func (i *Image) Snapshot() []Record {
 		}
 		records = append(records, topicRecord{
 			Name: t.Name, ID: id(t.ID), Version: t.Version, Partitions: t.Partitions, Config: t.Config,
-			AutoFailover: t.autoFailover, Author: t.author, User: t.user, Provisional: t.provisional,
+			AutoFailover: t.autoFailover, Author: t.author, User: t.user, Provisional: t.provisional, ProducersFrom: t.producersFrom,
 		})
 	}
 	for _, v := range i.views {

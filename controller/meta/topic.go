@@ -22,6 +22,8 @@ type Topic struct {
 	author       *Author
 	user         string // the principal whose limit it counts towards, if any
 
+	producersFrom *kafkaproto.ProducerID // see topicRecord; nil once a partition has had a single replica
+
 	settings atomic.Pointer[settings] // what Settings remembers
 }
 

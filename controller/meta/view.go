@@ -96,6 +96,7 @@ func (e *execution) viewed(t NewTopic, settings map[string]string) (partitions, 
 // viewOr gives the record of a new topic, of a view the one that leaves the partitions to its source.
 func (e *execution) viewOr(r topicRecord) Record {
 	if !isView(r.Config) {
+		r.ProducersFrom = e.producersFrom(r)
 		return r
 	}
 	source := e.image.Topic(r.Config[config.ViewSource])

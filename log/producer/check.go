@@ -32,6 +32,8 @@ type CheckOptions struct {
 	// examined the transaction when the log ended at Below.
 	Conditional bool
 	Below       kafkaproto.Offset
+	// WholeHistory means that the log has lost no acknowledged batch of this producer, and had no predecessor with one (P11).
+	WholeHistory bool
 	// Sender, if set, is for the Admit that precedes an append. Check only notifies it of a full table.
 	Sender Sender
 }
@@ -83,7 +85,7 @@ func (s *State) Check(b Batch, o CheckOptions) (Verdict, error) {
 		if err := s.checkVerified(&v, b, o); err != nil {
 			return Verdict{}, err
 		}
-		if err := s.checkSequence(&v, b); err != nil {
+		if err := s.checkSequence(&v, b, o); err != nil {
 			return Verdict{}, err
 		}
 	}
@@ -137,14 +139,17 @@ func (s *State) duplicate(v *view, b Batch) (Verdict, bool) {
 	return Verdict{}, false
 }
 
-// checkSequence is row 14. Unknown state, the one of a producer that expired too, accepts any first
-// sequence; a new epoch begins at 0; otherwise the batches follow one another.
-func (s *State) checkSequence(v *view, b Batch) error {
+// checkSequence is row 14. A producer that may have been forgotten can begin at any sequence (P11).
+// A new producer or epoch begins at 0; otherwise the batches follow one another.
+func (s *State) checkSequence(v *view, b Batch, o CheckOptions) error {
 	if err := s.checkVerifiedSequence(v, b); err != nil {
 		return err
 	}
 	switch {
 	case v.epoch == noEpoch:
+		if b.BaseSequence != 0 && o.WholeHistory && !s.forgotten.has(b.Producer) {
+			return outOfOrder(b, "a new producer begins at 0")
+		}
 		return nil
 	case b.Epoch != v.epoch:
 		if b.BaseSequence != 0 {

@@ -14,6 +14,7 @@ func (s *State) Clone() *State {
 	c.open = slices.Clone(s.open)
 	c.committed = s.committed
 	c.end = s.end
+	c.forgotten = forgotten{bounded: s.forgotten.bounded, ranges: slices.Clone(s.forgotten.ranges)}
 	c.accounts = slices.Clone(s.accounts)
 	return c
 }

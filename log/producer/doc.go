@@ -37,6 +37,8 @@
 //	    room to others after a restart or a failover. Idle producers are packed, which loses nothing.
 //	P10 A batch or marker that is rejected for its older epoch, here or by the coordinator, changes no verdict on the
 //	    batches of the current epoch. As in Kafka, a delayed batch of the same epoch can hold back later sequences.
+//	P11 An unknown producer must begin at sequence 0 only if the state has seen every batch since offset 0, has not
+//	    removed that producer, and the caller vouches for the log. Its second batch then cannot overtake its first.
 //
 // # Compacted logs
 //

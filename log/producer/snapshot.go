@@ -42,14 +42,20 @@ var ErrNewerFormat = errors.New("producer state written by a newer release")
 //	    | u32   | i32               | i64    |
 //
 // flags: bit 0 transactional, bits 1 and 2 the Marker.
+//
+// Version 2 (feature level 13) ends with the ranges of producer ids that may have been forgotten. A state that may have
+// forgotten any producer is written as version 1.
+//
+//	| n u8 | n times: first i64, last i64 |
 const (
 	sidecarMagic   = "SLUICEPS"
-	sidecarVersion = 1
+	sidecarVersion = 2
 	sidecarHead    = 40
 	sidecarCRCFrom = 16
 	entryHead      = 39
 	batchBytes     = 24
 	pendingBytes   = 50
+	rangeBytes     = 16
 )
 
 var (
@@ -79,7 +85,7 @@ func (s *State) Snapshot(end kafkaproto.Offset) []byte {
 	pending = pending[:n]
 	b := make([]byte, 0, sidecarHead+s.Len()*(entryHead+batchBytes)+len(pending)*pendingBytes)
 	b = append(b, sidecarMagic...)
-	b = be.AppendUint16(b, sidecarVersion)
+	b = be.AppendUint16(b, 1)
 	b = append(b, make([]byte, 6)...)
 	b = be.AppendUint64(b, uint64(end))
 	b = be.AppendUint64(b, uint64(s.committed))
@@ -102,6 +108,10 @@ func (s *State) Snapshot(end kafkaproto.Offset) []byte {
 	for i := range pending {
 		o := &pending[i]
 		b = appendPending(b, o.b, s.producers[o.b.Producer].active)
+	}
+	if s.forgotten.bounded {
+		be.PutUint16(b[8:], sidecarVersion)
+		b = s.forgotten.appendTo(b)
 	}
 	be.PutUint32(b[12:], checksum(b[sidecarCRCFrom:]))
 	return b
@@ -171,6 +181,11 @@ func Load(b []byte, o Options) (*State, kafkaproto.Offset, error) {
 	}
 	for range pending {
 		if err := s.loadPending(d, end); err != nil {
+			return nil, 0, err
+		}
+	}
+	if be.Uint16(b[8:]) == sidecarVersion {
+		if err := s.forgotten.load(d); err != nil {
 			return nil, 0, err
 		}
 	}

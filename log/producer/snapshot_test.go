@@ -73,7 +73,7 @@ func TestSidecarDamage(t *testing.T) {
 		}
 	}
 	newer := bytes.Clone(good)
-	newer[9]++
+	newer[9] = sidecarVersion + 1
 	if _, _, err := Load(newer, Options{}); !errors.Is(err, ErrNewerFormat) ||
 		kafkaproto.IsCorrupt(err) {
 		t.Fatalf("newer format: %v", err)
@@ -209,7 +209,7 @@ func FuzzLoad(f *testing.F) {
 	f.Add(s.Snapshot(end)[sidecarHead:], int64(end), int64(end), 6, 0)
 	f.Add([]byte{}, int64(0), int64(0), 1<<31, 1<<31)
 	f.Fuzz(func(t *testing.T, body []byte, end, committed int64, entries, pending int) {
-		b := append([]byte(sidecarMagic), 0, sidecarVersion, 0, 0, 0, 0, 0, 0)
+		b := append([]byte(sidecarMagic), 0, 1, 0, 0, 0, 0, 0, 0)
 		b = be.AppendUint64(be.AppendUint64(b, uint64(end)), uint64(committed))
 		b = be.AppendUint32(be.AppendUint32(b, uint32(entries)), uint32(pending))
 		b = seal(append(b, body...), sidecarCRCFrom, 12)

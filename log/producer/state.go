@@ -220,6 +220,8 @@ type State struct {
 	verifications map[kafkaproto.ProducerID]verification
 	guards        Guard // the last one given
 
+	forgotten forgotten
+
 	future  clock.Future[idleProducer]
 	senders senders
 	charges

@@ -123,6 +123,7 @@ func (s *State) removeIdle(pause func(), expired func(kafkaproto.ProducerID, pac
 			return false
 		}
 		s.charge(p.unpack().payer, -p.bytes())
+		s.forgotten.add(id)
 		removed++
 		return true
 	}, pause)

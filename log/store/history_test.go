@@ -245,7 +245,7 @@ func TestRollDoesNotEncodeProducers(t *testing.T) {
 	for id := range kafkaproto.ProducerID(producers) {
 		r.l.Commit(appendTo(t, r.l, produced(id, 0, false, "v")).End)
 	}
-	want := r.l.prod.state.Snapshot(producers)
+	want := r.l.cloneProducersLocked().Snapshot(producers)
 
 	n := allocatedBy(func() {
 		noError(t, r.l.Roll())

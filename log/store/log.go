@@ -135,7 +135,7 @@ func newLog(s *Store, id kafkaproto.PartitionID, tp kafkaproto.TopicPartition) *
 	l := &Log{store: s, id: id, tp: tp, dir: path.Join(s.o.Dir, tp.String())}
 	l.keys = s.keyer.NewLog(indexerLog{segmentReader{l}})
 	l.rounds.Log = &target{log: l}
-	l.prod.state = producer.New(producer.Options{})
+	l.prod.state = producer.NewAtOrigin(producer.Options{})
 	l.prod.state.SetCounted(true)
 	l.list.Init(l.keys)
 	l.SetConfig(Config{})

@@ -29,13 +29,19 @@ type producerReplay struct {
 	// The offset and the number of producers after the last call of forget.
 	forgotAt kafkaproto.Offset
 	kept     int
+
+	next kafkaproto.Offset // after the last batch
 }
 
 func (r *producerReplay) run(segs []*segment.Segment) error {
+	r.next = r.from
 	for _, seg := range segs {
 		if err := r.segment(seg); err != nil {
 			return err
 		}
+	}
+	if r.next < r.to {
+		r.state.MissedBatches()
 	}
 	return r.commit(r.hw)
 }
@@ -53,6 +59,11 @@ func (r *producerReplay) segment(seg *segment.Segment) error {
 		if h.BaseOffset >= r.to {
 			return errStop
 		}
+		if h.BaseOffset >= r.from && (h.BaseOffset > r.next || h.Count == 0) { // compaction was here
+			r.state.MissedBatches()
+		}
+		r.next = max(r.next, h.LastOffset()+1)
+
 		unwanted := r.onlyTransactions && !h.IsTransactional() && !h.IsControl()
 		if h.BaseOffset < r.from || !h.HasProducer() || unwanted {
 			return nil

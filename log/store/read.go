@@ -175,6 +175,13 @@ func (s TimeSearch) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
 	return TimedOffset(t), err
 }
 
+// ExcuseProducer lets an unknown producer begin at any sequence, because one of its batches has failed permanently.
+func (l *Log) ExcuseProducer(id kafkaproto.ProducerID) {
+	l.prod.Lock()
+	defer l.prod.Unlock()
+	l.prod.state.Excuse(id)
+}
+
 // Producers lists the producers known, as DescribeProducers shows them.
 func (l *Log) Producers() []producer.Info {
 	l.prod.Lock()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/jobs"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
@@ -65,7 +66,17 @@ func sidecarEnd(name, ext string) (kafkaproto.Offset, bool) {
 // takeSnapshotLocked clones the producer state at the log's end. The caller holds mu and prod.
 func (l *Log) takeSnapshotLocked(end kafkaproto.Offset) sidecar {
 	allWritten := l.raft.reserved <= end // Kafka's format cannot leave out the other batches
-	return sidecar{end: end, state: l.prod.state.Clone(), forKafka: allWritten && l.prod.state.Len() > 0, cuts: l.raft.cuts}
+	return sidecar{end: end, state: l.cloneProducersLocked(), forKafka: allWritten && l.prod.state.Len() > 0, cuts: l.raft.cuts}
+}
+
+// cloneProducersLocked clones the producer state for a file or a peer, in a form that the feature level permits. The
+// caller holds prod.
+func (l *Log) cloneProducersLocked() *producer.State {
+	state := l.prod.state.Clone()
+	if l.store.formatLevel() < feature.Level13 {
+		state.MissedBatches()
+	}
+	return state
 }
 
 // writeSidecar writes both files, unsynced: one that is damaged is found out and the one before it,
@@ -217,6 +228,9 @@ func (l *Log) loadProducers(start, end kafkaproto.Offset) (state *producer.State
 		}
 		switch {
 		case err == nil && at == ends[i] && at <= end:
+			if at < start {
+				state.MissedBatches()
+			}
 			return state, max(at, start), ahead, nil
 		case err == nil && at == ends[i] && state.Committed() <= end:
 			state.Truncate(end)
@@ -226,6 +240,9 @@ func (l *Log) loadProducers(start, end kafkaproto.Offset) (state *producer.State
 		}
 		l.store.log.Warn("producer state is corrupt; rebuilding it from older state and the log",
 			"partition", l.tp.String(), "file", name, "error", err)
+	}
+	if start == 0 {
+		return producer.NewAtOrigin(o), start, ahead, nil
 	}
 	return producer.New(o), start, ahead, nil
 }

@@ -312,7 +312,7 @@ func (l *Log) export() (*Export, error) {
 func (l *Log) producersAt(off kafkaproto.Offset) []byte {
 	l.mu.Lock()
 	l.prod.Lock()
-	state := l.prod.state.Clone()
+	state := l.cloneProducersLocked()
 	l.prod.Unlock()
 	l.mu.Unlock()
 	if state.Committed() > off {

@@ -150,6 +150,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	if w.p, w.err = op.admissible(t, n); w.err != nil {
 		return w
 	}
+	defer func() { excuseIfFinal(w.p, records, w.err) }()
 	var header [batch.HeaderSize]byte // Admit and Append patch it in place
 	copy(header[:], records)
 	check := t.check(now, op.r.Version, inTxn)
@@ -179,6 +180,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 		o.Producer = producer.CheckOptions{Verify: true, Guard: op.txn.guards[w.p.TP()]}
 	}
 	o.Producer.Sender = op
+	o.Producer.WholeHistory = op.hasWholeHistory(t, w.p, adm.Batch)
 	if w.res, w.err = w.p.Append(adm.Batch, o); w.err != nil {
 		copy(records, header[:]) // as it came: it may be tried again
 		return w
