@@ -212,12 +212,14 @@ func (r *shareReader) drained(c *client) (bool, error) {
 		return false, err
 	}
 	unfinished := map[string][]int32{}
+	var reached int64
 	for k, log := range r.logs {
+		reached += positions[k].Offset
 		if at := positions[k]; max(at.Offset, log.Start) < log.End {
 			unfinished[k.Topic] = append(unfinished[k.Topic], k.Number)
 		}
 	}
-	return len(unfinished) == 0, r.halt.check(ctx, c, r.o.group, unfinished)
+	return len(unfinished) == 0, r.halt.check(ctx, c, r.o.group, reached, unfinished)
 }
 
 // flush waits for the last acknowledgements, also after an interrupt.

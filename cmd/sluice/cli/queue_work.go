@@ -229,7 +229,9 @@ func (o *workFlags) empty(ctx context.Context, c *client, timeout time.Duration)
 	}
 	logs, err := offsets.Resolve(ctx, c.service(), offsets.Query{Topics: []string{o.Topic}})
 	var unfinished []int32
+	var reached int64
 	for k, log := range logs {
+		reached += positions[k].Offset
 		if max(positions[k].Offset, log.Start) < log.End {
 			unfinished = append(unfinished, k.Number)
 		}
@@ -237,7 +239,7 @@ func (o *workFlags) empty(ctx context.Context, c *client, timeout time.Duration)
 	if err != nil || len(unfinished) == 0 {
 		return len(unfinished) == 0, err
 	}
-	if err := o.halt.check(ctx, c, o.Group, map[string][]int32{o.Topic: unfinished}); err != nil {
+	if err := o.halt.check(ctx, c, o.Group, reached, map[string][]int32{o.Topic: unfinished}); err != nil {
 		return false, worker.FatalError{Err: err}
 	}
 	return false, nil

@@ -16,11 +16,17 @@ const haltedInterval = 2 * time.Second
 type haltCheck struct {
 	halted  bool // the remaining records need the operator
 	checked time.Time
+	reached int64 // the sum of the group's positions at the last call
 }
 
 // check returns the cause and its remedy if none of the unfinished partitions can progress.
-func (h *haltCheck) check(ctx context.Context, c *client, group string, unfinished map[string][]int32) error {
+// It sends no request while reached, the sum of the group's positions, keeps changing.
+func (h *haltCheck) check(ctx context.Context, c *client, group string, reached int64, unfinished map[string][]int32) error {
 	now := clock.System.Now()
+	if h.checked.IsZero() || reached != h.reached {
+		h.checked = now
+		h.reached = reached
+	}
 	if now.Sub(h.checked) < haltedInterval {
 		return nil
 	}
