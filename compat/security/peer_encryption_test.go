@@ -3,12 +3,15 @@ package security
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/controller/quorum"
 )
 
 const plaintextController = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"
@@ -70,5 +73,22 @@ func TestPeersEncryptOnceATLSListenerIsAdded(t *testing.T) {
 				c.awaitWrite()
 			}
 		})
+
+		// A start reads the dynamic listeners only after it has called its peers.
+		time.Sleep(2 * quorum.InviteEvery)
+		logged := map[*cluster.Broker]int{}
+		for _, b := range c.nodes {
+			b.Kill()
+			logged[b] = len(b.Output())
+		}
+		cluster.StartAll(t, c.nodes)
+		c.Healthy()
+
+		for _, b := range c.nodes {
+			connections := peerUp.FindAllStringSubmatch(b.Output()[logged[b]:], -1)
+			if len(connections) == 0 || slices.ContainsFunc(connections, func(match []string) bool { return match[2] != "true" }) {
+				t.Errorf("%s after a full restart: want only encrypted connections: %q", b.Address(), connections)
+			}
+		}
 	})
 }

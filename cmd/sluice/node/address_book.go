@@ -21,6 +21,8 @@ type addressBook struct {
 	Known map[string]kafkaproto.NodeID `json:"known"`
 	// Former are the addresses to avoid. Those that were registered at the last move have their node, and older ones NoNode.
 	Former map[string]kafkaproto.NodeID `json:"former,omitempty"`
+	// DynamicTLS is true if the dynamic listeners use TLS. A start calls its peers before it can read that setting.
+	DynamicTLS bool `json:"dynamicTLS,omitempty"`
 }
 
 // start applies the settings of a start, and reports whether the broker has moved.

@@ -113,7 +113,16 @@ func (c *cluster) noteAddresses() {
 	f.mu.Unlock()
 
 	if own != nil && img != f.image {
+		f.book.DynamicTLS = c.hasDynamicTLS()
+		c.encryptIfNoted()
 		f.save(img, own.Peer)
+	}
+}
+
+// encryptIfNoted asks for TLS between peers before the dynamic listeners open, which is after replication has begun.
+func (c *cluster) encryptIfNoted() {
+	if c.addresses.book.DynamicTLS {
+		c.tcp.Encrypt()
 	}
 }
 

@@ -49,6 +49,8 @@ type cluster struct {
 	controller  atomic.Pointer[quorum.Controller]
 	// byPrincipal is true if this node's current settings admit peers by the principals of their certificates.
 	byPrincipal bool
+	// hasDynamicTLS is valid once the metadata is loaded.
+	hasDynamicTLS func() bool
 }
 
 // seedsOf gives the seeds; none: the broker is alone.
@@ -64,6 +66,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	cfg := n.config.Broker()
 	incarnation := 1 + rand.Uint64N(math.MaxInt64) // Zero means none.
 	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: incarnation, inviter: task.NewGroup(n.o.Machine.clock(), nil)}
+	c.hasDynamicTLS = n.hasDynamicTLS
 	var err error
 	if c.shared, err = n.chooseSharedPort(fsys, joined); err != nil {
 		return err
@@ -79,6 +82,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	}
 	defer lock.Close()
 	c.addresses.open(fsys, n.o.Dir, n.o.Logger, c.peer, c.seeds)
+	c.encryptIfNoted()
 	c.founding, err = quorum.NewFounding(quorum.FoundOptions{
 		FS: fsys, Dir: n.o.Dir, Static: n.o.Static, Seeds: c.seeds, Transport: c.tcp, Clock: n.o.Machine.clock(),
 		Logger: n.o.Logger, Peer: c.peer, Rack: cfg.Rack, Endpoints: n.endpoints(), Incarnation: c.incarnation,

@@ -32,6 +32,13 @@ func (n *Node) applySettings() {
 	n.ignored.changed()
 }
 
+// hasDynamicTLS reports whether the listeners are a dynamic setting, and any listener then uses TLS.
+func (n *Node) hasDynamicTLS() bool {
+	dynamic := n.config.Layers().BrokerOverrides()
+	_, set := dynamic["listeners"]
+	return set && n.o.Static.With("dynamic", dynamic).UsesTLS()
+}
+
 // StartSettings returns the static settings, overridden by the dynamic ones with which the listeners were opened.
 func (n *Node) StartSettings() *config.Static { return n.listeners.atStart }
 
