@@ -82,6 +82,7 @@ func TestTopicsOfAFormingCluster(t *testing.T) {
 		"unset":     {level: feature.Level13, want: map[string]int{"unset": 3, "one": 1, "lowered": 1, "chosen": 2}},
 		"set to 1":  {level: feature.Level13, settings: map[string]string{config.ReplicationKey: "1"}, want: map[string]int{"unset": 1}},
 		"then to 1": {level: feature.Level13, later: map[string]string{config.ReplicationKey: "1"}, want: map[string]int{"unset": 1}},
+		"then to 2": {level: feature.Level13, later: map[string]string{config.ReplicationKey: "2"}, want: map[string]int{"unset": 3}},
 		"old level": {level: feature.Level12, want: map[string]int{"unset": 1}},
 	} {
 		m := newMachine(t, c.settings)
@@ -119,7 +120,7 @@ func TestTopicsOfAFormingCluster(t *testing.T) {
 
 		for topic, want := range c.want {
 			for n, p := range m.image.Topic(topic).Partitions {
-				if len(p.Target()) != want || m.image.Topic(topic).Provisional() != (c.later != nil) {
+				if len(p.Target()) != want || m.image.Topic(topic).Provisional() != (c.later != nil && want == 1) {
 					t.Errorf("%s: %s-%d has the replicas %v, want %d", name, topic, n, p.Target(), want)
 				}
 			}

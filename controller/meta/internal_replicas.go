@@ -49,7 +49,7 @@ func (e *execution) growInternalTopics(c GrowInternalTopics) Result {
 		}
 	}
 
-	if c.Provisional && len(usable) >= safeReplication && e.image.DefaultReplication(e.env.Static) >= safeReplication {
+	if c.Provisional && len(usable) >= safeReplication && e.image.DefaultReplication(e.env.Static) > 1 {
 		for t := range e.image.Topics() {
 			if t.provisional && !e.image.Seeding(t) {
 				res.Partitions = append(res.Partitions, e.growInternal(changes, t, usable, safeReplication, left-len(res.Partitions))...)
