@@ -62,7 +62,8 @@ var summaries = [...]string{
 	Level12: "restores of single topics; a dynamic delete delay; a dynamic floor of free space for repairs; " +
 		"topic defaults in the registrations of nodes",
 	Level13: "no clear text between nodes that serve TLS; three replicas for topics that were created before the third broker joined; " +
-		"partition counts in committed offsets; write times in snapshots; the order of a new producer's first batches",
+		"partition counts in committed offsets; write times in snapshots; the order of a new producer's first batches; " +
+		"the names of a Kerberos account in delegation tokens and the authors of jobs",
 }
 
 // Newest returns the highest level that this release supports.
