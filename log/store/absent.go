@@ -20,7 +20,7 @@ import (
 func (s *Store) noteAbsent(state *journal.State, dirs dirList) (recs []journal.Record) {
 	deleted := make(map[kafkaproto.PartitionID]bool)
 	for _, name := range slices.Concat(dirs.gone, dirs.aside) {
-		if id, ok := s.deletedID(name); ok {
+		if id, ok := s.deletedID(name); ok && !s.isEarlierReplica(state, id, name) {
 			deleted[id] = true
 		}
 	}
@@ -36,6 +36,20 @@ func (s *Store) noteAbsent(state *journal.State, dirs dirList) (recs []journal.R
 		}
 	}
 	return recs
+}
+
+// isEarlierReplica reports whether a deleted directory is of another replica than the journal's group, as after a
+// partition has moved away and back. It then does not explain why the group has no directory. After a crash it may
+// be of the group's own replica, which had already left the configuration.
+func (s *Store) isEarlierReplica(state *journal.State, id kafkaproto.PartitionID, name string) bool {
+	g := state.Groups[id]
+	if g == nil || !state.Clean {
+		return false
+	}
+
+	members := slices.Concat(g.Conf.State.Voters, g.Conf.State.VotersOutgoing, g.Conf.State.Learners)
+	replica, err := readReplica(s.fs, path.Join(s.o.Dir, name), name)
+	return err == nil && replica != 0 && len(members) > 0 && !slices.Contains(members, replica)
 }
 
 // deletedID is the partition whose deleted directory has this name.

@@ -268,7 +268,7 @@ func (s *Store) recoverLogs(dirs []logDir, o *opening) (recs []journal.Record, c
 		failed := r.run()
 		// Read the id for the first who asks: at a start that is one goroutine for all logs, and would wait for the disk
 		// ten thousand times.
-		if id, err := l.readReplica(); err == nil {
+		if id, err := readReplica(l.store.fs, l.dir, l.tp.String()); err == nil {
 			l.replica.Store(id)
 		}
 		if failed == nil {

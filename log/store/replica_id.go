@@ -23,20 +23,20 @@ func (l *Log) Replica() (uint64, error) {
 	if id := l.replica.Swap(0); id != 0 {
 		return id, nil
 	}
-	id, err := l.readReplica()
+	id, err := readReplica(l.store.fs, l.dir, l.tp.String())
 	if _, acted := l.store.journal.Group(l.id); !acted && kafkaproto.IsCorrupt(err) {
 		return 0, nil
 	}
 	return id, err
 }
 
-func (l *Log) readReplica() (uint64, error) {
-	data, err := vfs.ReadFile(l.store.fs, path.Join(l.dir, replicaFile), 1<<10)
+func readReplica(fsys vfs.FS, dir, partition string) (uint64, error) {
+	data, err := vfs.ReadFile(fsys, path.Join(dir, replicaFile), 1<<10)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("replica id of %s: %w", l.tp, err)
+		return 0, fmt.Errorf("replica id of %s: %w", partition, err)
 	}
 	version, rest, _ := strings.Cut(string(data), "\n")
 	text, found := strings.CutPrefix(rest, "replica_id: ")
@@ -44,9 +44,9 @@ func (l *Log) readReplica() (uint64, error) {
 	number, _ := strconv.Atoi(strings.TrimPrefix(version, "version: ")) // anything but a number is corruption
 	switch {
 	case strings.HasPrefix(version, "version: ") && number > 0:
-		return 0, fmt.Errorf("%s of %s has %s, this release supports version 0", replicaFile, l.tp, version)
+		return 0, fmt.Errorf("%s of %s has %s, this release supports version 0", replicaFile, partition, version)
 	case version != "version: 0" || !found || err != nil || id == 0:
-		return 0, kafkaproto.Corruptf("%s of %s says %.40q", replicaFile, l.tp, data)
+		return 0, kafkaproto.Corruptf("%s of %s says %.40q", replicaFile, partition, data)
 	}
 	return id, nil
 }
