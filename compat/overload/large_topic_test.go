@@ -103,6 +103,44 @@ func TestChangesOvertakeLargeTopic(t *testing.T) {
 	})
 }
 
+func TestAddedPartitionsAreListedOnceOpen(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 3)
+		s.Sluice("topic create large -p 1 -r 3")
+		s.Healthy()
+		for _, b := range s.Brokers {
+			bubble.SlowSyncFS(b, 2*time.Second)
+		}
+
+		c := creation{Site: s, broker: s.Connect().SeedBrokers()[0], created: make(chan error, 1)}
+		creator := s.Connect().SeedBrokers()[0]
+		go func() {
+			grow := kmsg.NewPtrCreatePartitionsRequest()
+			grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "large", Count: largePartitions}}
+			_, err := grow.RequestWith(t.Context(), creator)
+			c.created <- err
+		}()
+
+		list := kmsg.NewPtrMetadataRequest()
+		list.Topics = []kmsg.MetadataRequestTopic{{Topic: new("large")}}
+		s.Poll("the added partitions to be listed", func() bool {
+			resp, err := list.RequestWith(t.Context(), c.broker)
+			s.Must(err)
+
+			partitions := resp.Topics[0].Partitions
+			for _, p := range partitions {
+				if p.Leader < 0 {
+					t.Fatalf("partition %d of %d is listed without a leader", p.Partition, len(partitions))
+				}
+			}
+			return len(partitions) == largePartitions
+		})
+
+		s.Must(<-c.created)
+		c.wantUsable(largePartitions)
+	})
+}
+
 func TestLargeTopicIsReplacedWhileItOpens(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := beginCreation(t)

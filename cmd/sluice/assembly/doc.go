@@ -16,7 +16,7 @@
 //	N1  The partitions of a metadata image are open, with its settings, before the handlers see the image and
 //	    before the command that produced it gets its response. A partition that fails to open is retried. N3 is the exception.
 //	N2  The files of a partition are removed only because of a committed metadata record.
-//	N3  In a cluster, an image waits for one batch of new partitions. The others are opened between later images, and
+//	N3  In a cluster, an image waits for one batch of the partitions of new topics. The others are opened between later images, and
 //	    the requests that create them respond after their last batch (open_queue.go).
 //
 // Goroutines: those of the parts, and the loops that open queued partitions, reopen failed ones and renew the lease of the settings.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// openBatch is how many replicas of new partitions a metadata change may have to wait for.
+	// openBatch is how many replicas of new topics a metadata change may have to wait for.
 	openBatch = 100
 	// openPause lies between two batches, so that a waiting metadata change gets the lock first.
 	openPause = time.Millisecond
@@ -34,31 +34,28 @@ type openWaiter struct {
 	done   func()
 }
 
-// queueNewPartitions queues the topics whose new replicas do not fit into one batch. The caller holds retry.mu.
+// queueNewTopics queues the new topics whose replicas do not fit into one batch. The caller holds retry.mu.
 //
 // The first image and a restore bring existing logs, coordinators expect their topics to be open, and the clients of a
-// single-node broker never see a partition without a leader. None of those is queued.
-func (s *partitionSet) queueNewPartitions(old, img *meta.Image, changes []meta.Change) {
+// single-node broker never see a partition without a leader. None of those is queued. Nor are added partitions, because
+// running producers use them as soon as Metadata lists them.
+func (s *partitionSet) queueNewTopics(old, img *meta.Image, changes []meta.Change) {
 	if s.b.peers == nil || old.Version() == 0 || old.Restoring() || img.Restoring() {
 		return
 	}
 
 	room := openBatch
 	for _, c := range changes {
-		if c.New == nil || c.New.Internal || img.Seeding(c.New) || (c.Old != nil && old.Seeding(c.Old)) {
+		if c.Old != nil || c.New.Internal || img.Seeding(c.New) {
 			continue
 		}
 
-		first := 0
-		if c.Old != nil {
-			first = len(c.Old.Partitions)
-		}
-		if end, replicas := s.fit(c.New, first, room); end >= len(c.New.Partitions) {
+		if end, replicas := s.fit(c.New, 0, room); end >= len(c.New.Partitions) {
 			room -= replicas
 			continue
 		}
 
-		s.queue.add(c.New.ID, first)
+		s.queue.add(c.New.ID)
 		s.wakeQueue(openPause)
 	}
 }
@@ -127,14 +124,14 @@ func (s *partitionSet) whenOpen(topics []string, done func()) {
 	}
 }
 
-// add queues a topic's partitions from first on, including those that it gains later.
-func (q *openQueue) add(id kafkaproto.TopicID, first int) {
+// add queues a topic's partitions, including those that it gains later.
+func (q *openQueue) add(id kafkaproto.TopicID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	if !q.hasLocked(id) {
 		q.order = append(q.order, id)
-		q.next[id] = first
+		q.next[id] = 0
 	}
 }
 

@@ -58,7 +58,7 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 	var gone unwanted
 	var deleted []kafkaproto.TopicID
 	changes := meta.TopicChanges(old, img)
-	s.queueNewPartitions(old, img, changes)
+	s.queueNewTopics(old, img, changes)
 	for _, c := range changes {
 		if c.New != nil && c.Old != nil && old.Seeding(c.Old) {
 			continue
