@@ -22,7 +22,7 @@ type counts struct {
 
 func (n *counts) add(self kafkaproto.NodeID, part *meta.Partition, p *engine.Partition, v *api.PartitionView, least int) {
 	n.all++
-	if v.Leader < 0 {
+	if v.Leader < 0 && !v.Opening {
 		n.leaderless++
 	}
 	if len(v.Replicas) > 0 && int32(v.Leader) != v.Replicas[0] {
@@ -172,7 +172,7 @@ func (c *collector) collectPartition(
 		s.set("kafka_log_log_size", float64(p.Size()), labels...)
 	}
 	led := v.Leader == c.Broker.NodeID
-	if !led && (v.Leader >= 0 || !reports) {
+	if !led && (v.Leader >= 0 || v.Opening || !reports) {
 		return
 	}
 	const partition = "kafka_topic_partition_"

@@ -26,6 +26,7 @@ type Topic struct {
 	views  []*view.Partition  // of a view, by number
 	filter *selector.Filter
 	queued int // how many of the last partitions wait to be opened
+	recent recentPartitions
 
 	mirrored *meta.MirroredTopic // nil unless a mirror writes the topic
 }
@@ -66,6 +67,9 @@ func (b *Broker) PublishTopics(img *meta.Image) {
 		if b.Peers != nil {
 			nt.queued = len(source.Partitions) - b.Peers.FirstQueued(source)
 			b.renewPatience(nt)
+			if old != nil { // The first image has no new partitions.
+				nt.recent = recentOf(old.byID[t.ID], nt, b.Clock.Steady())
+			}
 		}
 		if t.IsView() && !b.openViews(nt, t.Config[config.ViewFilter]) {
 			continue

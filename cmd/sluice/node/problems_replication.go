@@ -22,11 +22,20 @@ func (n *Node) replicationProblems() []host.Problem {
 		}
 		minISR := t.Settings(n.config).MinInsync
 		for i, v := range n.broker.ViewsOf(t) {
+			if v.Opening && v.Leader < 0 {
+				continue
+			}
+
 			p := views.Partition{Name: views.Name{Topic: t.Name, Number: i}, Leader: int32(v.Leader), Replicas: v.Replicas, InSync: v.InSync}
 			if slices.Contains(v.Offline, int32(self)) {
 				seen.Add("replica_unusable", fmt.Sprintf("broker %d has offline replicas", self), p.String())
 			}
-			seen.AddPartition(&p, t, minISR, ext.ReplicaStateOf(img, t, i, n.config, n.engine, self))
+
+			state := ext.ReplicaStateOf(img, t, i, n.config, n.engine, self)
+			if v.Opening { // Its leader has no verdict before the followers respond.
+				state.CaughtUp = v.InSync
+			}
+			seen.AddPartition(&p, t, minISR, state)
 		}
 	}
 	return seen.Problems
