@@ -4,6 +4,7 @@ package overload
 
 import (
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/overload"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // flood writes to bulk with acks=0 until the test ends.
@@ -70,6 +72,37 @@ func TestStopFailsWithUnreplicatedRecords(t *testing.T) {
 		r.Must(overload.Load{Clients: 1, Acks: 1, BatchBytes: 512 << 10, RecordBytes: 400 << 10, Bytes: 400 << 10}.
 			Run(t.Context(), r.Seeds(), "bulk"))
 		r.failedWith(1, `"unreplicated_partitions":1`)
+	})
+}
+
+func TestStopDoesNotWaitForALostReplica(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startEmpty(t, 3)
+		r.Sluice("topic create bulk -p 1 -r 2 -c min.insync.replicas=2")
+		r.Sluice("partition move bulk/0 --to 1,2 --wait")
+		r.Sluice("partition leader bulk/0 1")
+		r.Healthy()
+
+		producer := r.Connect(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		write := func() { r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "bulk"}).FirstErr()) }
+		write()
+		heal := bubble.Cut(r.Brokers[1], r.Brokers...)
+		write()
+
+		r.Brokers[1].Kill()
+		heal()
+		r.Must(os.RemoveAll(r.Brokers[1].DataDir()))
+		r.Start(2)
+		r.Poll("the partition to go offline", func() bool {
+			return slices.ContainsFunc(r.Health(), func(f site.Finding) bool { return f.Kind == "leaderless" })
+		})
+
+		began := time.Now()
+		r.Stop(1)
+		if took := time.Since(began); took > 4*time.Second {
+			t.Errorf("the stop took %v", took)
+		}
+		r.Logs(1, `"unreplicated_partitions":1`)
 	})
 }
 

@@ -87,6 +87,7 @@ func (p *Partition) Unfit(replica uint64) {
 // setUnfit is Unfit. The caller holds mu.
 func (r *replicated) setUnfit(replica uint64) {
 	r.followers.edit(replica).unfit = true
+	r.publishUnfit()
 }
 
 // WhenSpare is Unfit of a corrupt replica, and reports whether the partition can do without that replica's records: this
@@ -154,6 +155,7 @@ func (r *replicated) maySpare(replica, term uint64) error {
 func (r *replicated) hearOf(id uint64) {
 	if r.followers.get(id).unfit {
 		r.followers.edit(id).unfit = false
+		r.publishUnfit()
 		r.disturb() // the next ticks look at who is in sync
 	}
 }

@@ -18,17 +18,18 @@ type departure struct {
 	closed atomic.Bool
 	// acknowledged is the offset after the last batch with AppendOptions.Acknowledged.
 	acknowledged atomic.Int64
+	// unfit holds the ids of the unfit followers. A stop cannot take the group's lock, whose holder may wait for the disk.
+	unfit atomic.Pointer[[]uint64]
 }
 
 // HandOver transfers the leadership of this broker's Raft groups, a few at a time, and returns how many it still leads.
-// It skips groups whose other voters are down or stopping. Each call retries the transfers that have failed.
+// It skips groups whose other voters are down, stopping, lost or offline. Each call retries the transfers that have failed.
 // In controlled shutdown the count includes two-replica partitions that still need this broker's vote.
 // After PrepareStop, a partition accepts no writes from the first attempt on. It also counts during the election that
 // follows, because this broker may win that.
 // It neither transfers nor counts the partitions for which keep returns true.
 func (e *Engine) HandOver(keep func(*Partition) bool) int {
 	n := 0
-	other := func(n kafkaproto.NodeID) bool { return n != e.self && e.lives(n) && !e.isStopping(n) }
 	for _, p := range e.All() {
 		r := p.rep.Load()
 		if r == nil {
@@ -39,7 +40,7 @@ func (e *Engine) HandOver(keep func(*Partition) bool) int {
 		}
 
 		switch lead := r.lead.Load(); {
-		case lead.Leading && slices.ContainsFunc(*r.voters.Load(), other) && !keep(p):
+		case lead.Leading && r.stayingVoters() > 0 && !keep(p):
 			n++
 			e.inTurn(r, r.depart)
 		case lead.Leader == noNode && r.departure.begun.Load() && r.canElectSuccessor():
@@ -92,16 +93,36 @@ func (e *Engine) Unreplicated() (closed, open, leaderless int) {
 	return closed, open, leaderless
 }
 
-// canElectSuccessor reports whether this broker and those that keep running are a majority of the voters.
+// canElectSuccessor reports whether this replica and the staying ones are a majority of the voters.
 func (r *replicated) canElectSuccessor() bool {
+	staying := r.stayingVoters()
+	return staying > 0 && staying+1 > len(*r.voters.Load())/2 && r.p.Offline() == nil && !r.p.Stalled()
+}
+
+// stayingVoters counts the other voters that are neither lost nor known to be offline, and whose brokers keep running.
+func (r *replicated) stayingVoters() int {
 	voters := *r.voters.Load()
+	unfit := r.departure.unfit.Load()
+
 	staying := 0
-	for _, n := range voters {
-		if n != r.e.self && r.e.lives(n) && !r.e.isStopping(n) {
+	for _, peer := range *r.peers.Load() { // It omits lost replicas.
+		offline := unfit != nil && slices.Contains(*unfit, peer.ID)
+		if !offline && slices.Contains(voters, peer.Node) && r.e.lives(peer.Node) && !r.e.isStopping(peer.Node) {
 			staying++
 		}
 	}
-	return staying > 0 && staying+1 > len(voters)/2 && r.p.Offline() == nil && !r.p.Stalled()
+	return staying
+}
+
+// publishUnfit follows each change of followerState.unfit. The caller holds mu.
+func (r *replicated) publishUnfit() {
+	var ids []uint64
+	for _, f := range r.followers {
+		if f.unfit {
+			ids = append(ids, f.id)
+		}
+	}
+	r.departure.unfit.Store(&ids)
 }
 
 // StopDelay returns how long a write now takes to become durable, or 0 unless a broker is in controlled shutdown.

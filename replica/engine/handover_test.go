@@ -99,6 +99,25 @@ func TestStopAwaitsOnlyAnElectionThatCanSucceed(t *testing.T) {
 	})
 }
 
+func TestStopAwaitsNoOfflineReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFabric(t, 3)
+		defer f.close()
+		e := stopIntoElection(t, f)
+		e.BrokerDown(3)
+
+		f.intercept(func(kafkaproto.NodeID, *pb.Message) bool { return true })
+		synctest.Wait()
+		f.at(1).Unfit(20)
+		wantDeparture(t, e, departureCounts{leaderless: 1})
+
+		// A replica that sends a message is online again.
+		f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool { return m.Type != pb.MsgHeartbeatResp })
+		f.brokers[1].Send(1, transport.Message{Group: partitionID(1), Raft: pb.Message{Type: pb.MsgHeartbeatResp, From: 20, To: 10}})
+		wantDeparture(t, e, departureCounts{left: 1, open: 1})
+	})
+}
+
 func TestStoppingBrokerLeavesANewPartitionToTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFabric(t, 3)
