@@ -166,6 +166,10 @@ func (t *TCP) register(in *inbound, h *hello) refusal {
 	if h.Role != roleJoin && t.opt.Member != nil && !t.opt.Member(h.From) {
 		return refusedStranger
 	}
+	if h.Role == roleControl {
+		t.redialIfHung(h)
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.mu.closed {

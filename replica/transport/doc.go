@@ -30,7 +30,7 @@
 //	W6  A peer is up from the handshake of its control connection to that connection's end; its other
 //	    connections end with it. A second connection of a kind takes the place of the first, and a new
 //	    incarnation, whatever its number, ends everything of the earlier one. While a node lives at its address, nobody else is
-//	    taken for it.
+//	    taken for it. A hung node (Options.Hung) loses its connections when another process claims its id.
 //	W7  The handshake version is the highest feature level that a broker supports. A broker below the
 //	    finalized level (Peer.Level) can only ask to join, and one below oldestPeer cannot even do that.
 //	W8  All connections to a peer go to the IP address of its control connection. If a name leads to another

@@ -114,6 +114,14 @@ func (r refusal) onWire() refusal {
 // unauthenticated reports whether the credentials were the reason.
 func (r refusal) unauthenticated() bool { return r == refusedSecret || r == refusedIdentity }
 
+// remedy is the advice for the operator of the rejected broker.
+func (r refusal) remedy() string {
+	if r == refusedTwin {
+		return "if this broker replaces another process, stop that one or wait until it is fenced"
+	}
+	return "check both brokers' cluster and security settings"
+}
+
 // level is how loud it is told: a node that has just joined is a stranger to some for a moment.
 func (r refusal) level(otherwise slog.Level) slog.Level {
 	if r == refusedStranger {

@@ -35,6 +35,16 @@ func (t *TCP) admitIncarnationLocked(h *hello) refusal {
 	return refusedNothing
 }
 
+// redialIfHung ends the connections to a hung process when another one claims its node id. The hung process's machine may
+// keep them open forever. The next dial looks up the node's name again, and admitIncarnationLocked decides as usual.
+func (t *TCP) redialIfHung(h *hello) {
+	p := t.peer(h.From)
+	running, up := p.connectedTo()
+	if up && running != h.Incarnation && t.opt.Hung != nil && t.opt.Hung(h.From, h.Incarnation) {
+		p.disconnect(running)
+	}
+}
+
 // DialledBy reports whether a process with this incarnation has connected as the node.
 func (t *TCP) DialledBy(node kafkaproto.NodeID, incarnation uint64) bool {
 	t.mu.Lock()

@@ -248,7 +248,7 @@ func (l *link) attempt(session context.Context) {
 	for _, other := range l.p.links {
 		other.settle(nil)
 	}
-	l.p.setSession(session, w.Incarnation)
+	l.p.setSession(session, end, w.Incarnation)
 	t.handler.PeerUp(l.p.id, w.Incarnation)
 	err = l.serve(session, conn)
 	end()
@@ -273,7 +273,8 @@ func (l *link) failed(err error) {
 	}
 	var refused refusal
 	if errors.As(err, &refused) && l.p.t.strays.first(stringAddr(l.p.address())) {
-		l.p.t.opt.Logger.Log(l.p.ctx, refused.level(slog.LevelError), "peer handshake was rejected; retrying; check both brokers' cluster and security settings", "node", l.p.id, "addr", l.p.address(), "error", err)
+		msg := "peer handshake was rejected; retrying; " + refused.remedy()
+		l.p.t.opt.Logger.Log(l.p.ctx, refused.level(slog.LevelError), msg, "node", l.p.id, "addr", l.p.address(), "error", err)
 	} else if refused == refusedNothing {
 		l.p.t.reportRejection(l.p.address(), err)
 	}

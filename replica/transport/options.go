@@ -78,6 +78,9 @@ type Options struct {
 	// Member tells whether a node is one of the cluster. Who is none may only make the calls of a node
 	// without a number (CallAddr), whatever it has proved. nil: all are. It is called without locks held.
 	Member func(node kafkaproto.NodeID) bool
+	// Hung, if set, reports whether the cluster has given up the connected process of a node, whose id another
+	// incarnation claims. It is called without locks held.
+	Hung func(node kafkaproto.NodeID, claimant uint64) bool
 
 	Clock  clock.Clock
 	Logger *slog.Logger

@@ -38,9 +38,10 @@ type peer struct {
 
 	mu struct {
 		sync.Mutex
-		session     context.Context // while control is up; else nil
-		incarnation uint64          // of who is there
-		changed     chan struct{}   // closed when session changes
+		session     context.Context    // while control is up; else nil
+		end         context.CancelFunc // of session
+		incarnation uint64             // of who is there
+		changed     chan struct{}      // closed when session changes
 	}
 }
 
@@ -110,16 +111,26 @@ func (p *peer) unreserve(r role, bytes int64) {
 // endSession tells the other links that control went down.
 func (p *peer) endSession() {
 	var none context.Context
-	p.setSession(none, 0)
+	p.setSession(none, nil, 0)
 }
 
 // setSession tells the other links that control came up.
-func (p *peer) setSession(s context.Context, incarnation uint64) {
+func (p *peer) setSession(s context.Context, end context.CancelFunc, incarnation uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.session, p.mu.incarnation = s, incarnation
+	p.mu.session, p.mu.end, p.mu.incarnation = s, end, incarnation
 	close(p.mu.changed)
 	p.mu.changed = make(chan struct{})
+}
+
+// disconnect ends the connections to one incarnation. The control link then dials the address again.
+func (p *peer) disconnect(incarnation uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.mu.session != nil && p.mu.incarnation == incarnation {
+		p.mu.end()
+	}
 }
 
 // up reports whether control is up.

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/liveness"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -86,7 +87,7 @@ func (n *Node) listenForPeers(c *cluster, fsys vfs.FS) error {
 // peerOptions loads the credentials of the peer listener and chooses its address.
 func (n *Node) peerOptions(p *config.Peer, c *cluster) (o transport.Options, l config.Listener, err error) {
 	o = transport.Options{Node: transport.NoNode, Incarnation: c.incarnation, Clock: n.o.Machine.clock(), Network: n.o.Machine.Network,
-		Logger: n.o.Logger.With("component", "transport"), Member: c.admits, Seeds: c.seeds, Avoid: c.addresses.avoids}
+		Logger: n.o.Logger.With("component", "transport"), Member: c.admits, Hung: c.isHung, Seeds: c.seeds, Avoid: c.addresses.avoids}
 	if err = n.securePeers(&o, p, c); err != nil {
 		return o, l, err
 	}
@@ -226,4 +227,15 @@ func (c *cluster) admits(id kafkaproto.NodeID) bool {
 		return true
 	}
 	return ctl.Image().Node(id) != nil
+}
+
+// isHung implements transport.Options.Hung. A successor may be registered, and thus unfenced, before it dials this node.
+func (c *cluster) isHung(id kafkaproto.NodeID, claimant uint64) bool {
+	ctl, m := c.controller.Load(), c.member.Load()
+	if ctl == nil || m == nil {
+		return false
+	}
+
+	node := ctl.Image().Node(id)
+	return node != nil && (node.Incarnation == claimant || node.Fenced && m.Presence(id) == liveness.Mute)
 }
