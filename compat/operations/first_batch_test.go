@@ -21,10 +21,12 @@ type sequencer struct {
 	s    *site.Site
 	id   kafkaproto.ProducerID
 	acks kgo.Acks
+
+	software string // the client's name in ApiVersions
 }
 
 func newSequencer(s *site.Site) sequencer {
-	p := sequencer{s: s, acks: kgo.AllISRAcks()}
+	p := sequencer{s: s, acks: kgo.AllISRAcks(), software: "apache-kafka-java"}
 	client := s.Connect()
 	s.Eventually(func() error {
 		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(s.T.Context(), client)
@@ -37,15 +39,25 @@ func newSequencer(s *site.Site) sequencer {
 	return p
 }
 
-// send retries a batch to partition 0 until its result is final, and compares that with want.
+func (p sequencer) connect() *kgo.Client {
+	return p.s.Connect(kgo.RequiredAcks(p.acks), kgo.DisableIdempotentWrite(), kgo.SoftwareNameAndVersion(p.software, "1"))
+}
+
+// send retries a batch to partition 0 on a new connection until its result is final, and compares that with want.
 func (p sequencer) send(topic string, sequence int32, want *kerr.Error) {
+	p.s.T.Helper()
+	p.sendWith(p.connect(), topic, sequence, want)
+}
+
+// sendWith is send for a given client. It also stops at a retriable error, if that is the wanted one.
+func (p sequencer) sendWith(client *kgo.Client, topic string, sequence int32, want *kerr.Error) {
 	p.s.T.Helper()
 	builder := batch.NewBuilder(batch.BuilderOptions{Producer: &batch.Producer{ID: p.id, BaseSequence: sequence}})
 	builder.Add(batch.Record{Timestamp: time.Now().UnixMilli(), Value: fmt.Append(nil, sequence)})
 	records, err := builder.Build()
 	p.s.Must(err)
 
-	ctx, client := p.s.T.Context(), p.s.Connect(kgo.RequiredAcks(p.acks), kgo.DisableIdempotentWrite())
+	ctx := p.s.T.Context()
 	var got *kerr.Error
 	p.s.Eventually(func() error {
 		metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(ctx, client)
@@ -62,7 +74,7 @@ func (p sequencer) send(topic string, sequence int32, want *kerr.Error) {
 		if err != nil {
 			return err
 		}
-		if got = kerr.TypedErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); got != nil && got.Retriable {
+		if got = kerr.TypedErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); got != nil && got != want && got.Retriable {
 			return got
 		}
 		return nil
@@ -107,6 +119,35 @@ func TestFirstBatchIsNotOvertaken(t *testing.T) {
 		s.Eventually(func() error { return s.Try("partition leader t/0 3").Err() })
 		keepsOrder(s.Site, "t")
 		expired.send("t", 1, nil)
+	})
+}
+
+// TestFirstBatchOfOtherClients covers a client for which a wrong rejection is fatal.
+func TestFirstBatchOfOtherClients(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, replacement := emptySite(t, 3, noBalancer), site.Start(t, 3)
+		s.Sluice("topic create t -p 1 -r 3 -c min.insync.replicas=3")
+		p := newSequencer(s.Site)
+		p.software = "librdkafka"
+
+		client, follower := p.connect(), 1
+		if s.Leader("t") == s.Brokers[0] {
+			follower = 2
+		}
+		s.Stop(follower)
+		time.Sleep(time.Minute)
+		p.sendWith(client, "t", 0, kerr.NotEnoughReplicas)
+		s.Start(follower)
+		p.sendWith(client, "t", 1, kerr.OutOfOrderSequenceNumber)
+		p.sendWith(client, "t", 0, nil)
+		p.sendWith(client, "t", 1, nil)
+
+		replacement.Sluice("topic create t -p 1 -r 3")
+		for newSequencer(replacement).id < p.id { // until the replacement has reserved the same id
+			time.Sleep(time.Second)
+		}
+		p.s = replacement
+		p.send("t", 2, nil)
 	})
 }
 

@@ -1,11 +1,6 @@
 package api
 
 import (
-	"errors"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -19,6 +14,12 @@ func (op *produceOp) hasWholeHistory(t *Topic, p *engine.Partition, b batch.Batc
 		return false // No rule depends on it.
 	}
 
+	client := op.r.Info()
+	survives := survivesRejection(unnull(client.activity.software.Load()), op.r.Version)
+	if !survives && !client.firstBatches.awaits(t.PartitionID(p.TP().Partition), b.ProducerID()) {
+		return false
+	}
+
 	mayBeTruncated := op.acks != -1
 	recovered := salvage.Separates(0, uint64(p.LeaderEpoch()))
 	return !mayBeTruncated && !recovered && op.b.Controller.Image().HoldsHistoryOf(t.ID, b.ProducerID())
@@ -27,7 +28,7 @@ func (op *produceOp) hasWholeHistory(t *Topic, p *engine.Partition, b batch.Batc
 // excuseIfFinal stops the wait for a producer's first batch if the client will not send it again, as when it is too large
 // or a limit rejects it. Some clients then continue with the next sequence.
 func excuseIfFinal(p *engine.Partition, records []byte, err error) {
-	if err == nil || errors.Is(err, kerr.OutOfOrderSequenceNumber) || kerr.IsRetriable(kerr.ErrorForCode(kafkaproto.Code(err))) {
+	if err == nil || !isFinal(err) {
 		return
 	}
 	if h, err := batch.PeekHeader(records); err == nil {

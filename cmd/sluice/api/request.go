@@ -57,6 +57,8 @@ type ClientInfo struct {
 	sent      sentRanges
 	order     requestOrder
 
+	firstBatches firstBatches
+
 	// The reader alone uses these.
 	writer        engine.Writer
 	unlistedBytes int64 // see heavyWriters
