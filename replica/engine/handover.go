@@ -96,7 +96,7 @@ func (e *Engine) Unreplicated() (closed, open, leaderless int) {
 // canElectSuccessor reports whether this replica and the staying ones are a majority of the voters.
 func (r *replicated) canElectSuccessor() bool {
 	staying := r.stayingVoters()
-	return staying > 0 && staying+1 > len(*r.voters.Load())/2 && r.p.Offline() == nil && !r.p.Stalled()
+	return staying > 0 && staying+1 > int(r.seats.Load())/2 && r.p.Offline() == nil && !r.p.Stalled()
 }
 
 // stayingVoters counts the other voters that are neither lost nor known to be offline, and whose brokers keep running.

@@ -15,10 +15,15 @@ import (
 // broker's engine once it has stepped down. No candidate gets a vote until the next call of intercept.
 func stopIntoElection(t *testing.T, f *fabric) *Engine {
 	t.Helper()
-	f.open(Spec{Replicas: on(1, 2, 3)})
-	p := f.leader(2, 3)
+	var nodes []kafkaproto.NodeID
+	for _, b := range f.brokers {
+		nodes = append(nodes, b.node)
+	}
+
+	f.open(Spec{Replicas: on(nodes...)})
+	p := f.leader(nodes[1:]...)
 	f.allUp()
-	f.same(1, 2, 3)
+	f.same(nodes...)
 
 	f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool {
 		return m.Type == pb.MsgAppResp || m.Type == pb.MsgVoteResp
@@ -115,6 +120,25 @@ func TestStopAwaitsNoOfflineReplica(t *testing.T) {
 		f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool { return m.Type != pb.MsgHeartbeatResp })
 		f.brokers[1].Send(1, transport.Message{Group: partitionID(1), Raft: pb.Message{Type: pb.MsgHeartbeatResp, From: 20, To: 10}})
 		wantDeparture(t, e, departureCounts{left: 1, open: 1})
+	})
+}
+
+// Raft counts a replaced replica until a leader has removed it, although the metadata no longer names it.
+func TestStopCountsTheSeatOfAReplacedReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFabric(t, 4)
+		defer f.close()
+		e := stopIntoElection(t, f)
+
+		successor := Replica{ID: 41, Node: 4}
+		replaced := Spec{ID: partitionID(1), TP: partitionName(1), Replicas: append(on(1, 2, 3), successor), Adding: []Replica{successor}}
+		if err := e.Open(replaced); err != nil {
+			t.Fatal(err)
+		}
+		wantDeparture(t, e, departureCounts{left: 1, open: 1})
+
+		e.BrokerDown(3)
+		wantDeparture(t, e, departureCounts{leaderless: 1})
 	})
 }
 
