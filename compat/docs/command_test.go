@@ -15,7 +15,7 @@ sluice docs --search add broker
 sluice docs --search how do I change the retention
 sluice docs topics#retention | sed -n '1s/^/first: /p'
 sluice docs topics#gone 2>&1
-sluice docs upgrade-notes
+sluice docs changelog
 sluice docs bakup || echo "status $?"
 sluice docs --search xyzzy || echo "status $?"
 sluice docs --search || echo "status $?"
