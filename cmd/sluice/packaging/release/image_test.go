@@ -27,7 +27,13 @@ func unpackImage(t testing.TB) (root string, config v1.Config) {
 
 // unpackImageTo reads an image as "docker load" does, and extracts its file system.
 func unpackImageTo(t testing.TB, name, root string) v1.Config {
-	image, err := tarball.ImageFromPath(artifactLike(t, name+"_*_linux_"+hostPlatform.arch+".oci.tar"), nil)
+	return unpackArchive(t, artifactLike(t, imagePattern(name)), root)
+}
+
+func imagePattern(name string) string { return name + "_*_linux_" + hostPlatform.arch + ".oci.tar" }
+
+func unpackArchive(t testing.TB, archive, root string) v1.Config {
+	image, err := tarball.ImageFromPath(archive, nil)
 	check(t, err)
 	file, err := image.ConfigFile()
 	check(t, err)
