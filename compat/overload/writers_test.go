@@ -3,6 +3,7 @@
 package overload
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -14,23 +15,40 @@ import (
 )
 
 func TestMirrorDoesNotStallOthers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		const length = 6 * time.Second
-		backlog := lasting(length, 1, -1, 1<<20)
-		source := site.Start(t, 1)
-		source.Sluice("topic create bulk -p 12")
-		source.Must(backlog.Run(t.Context(), source.Seeds(), "bulk"))
+	for name, c := range map[string]struct {
+		partitions int
+		distance   time.Duration
+	}{
+		"1 partition":            {partitions: 1},
+		"3 partitions":           {partitions: 3},
+		"12 partitions":          {partitions: 12},
+		"1 partition far away":   {partitions: 1, distance: 60 * time.Millisecond},
+		"3 partitions far away":  {partitions: 3, distance: 60 * time.Millisecond},
+		"12 partitions far away": {partitions: 12, distance: 60 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				const length = 6 * time.Second
+				backlog := lasting(length, 1, -1, 1<<20)
+				source := site.Start(t, 1)
+				source.Sluice(fmt.Sprint("topic create bulk -p ", c.partitions))
+				source.Must(backlog.Run(t.Context(), source.Seeds(), "bulk"))
 
-		r := startEmpty(t, 1)
-		took := r.besideApplication(func() {
-			r.Sluice("mirror create standby --from " + source.Servers())
-			r.Await(`come from mirror standby.*: bulk`, "cluster health")
-			r.awaitStored("bulk", backlog.Records())
+				r := startEmpty(t, 1)
+				bubble.SetDistances(bubble.Distances{Brokers: c.distance})
+				took := r.besideApplication(func() {
+					r.Sluice("mirror create standby --from " + source.Servers())
+					r.Await(`come from mirror standby.*: bulk`, "cluster health")
+					r.awaitStored("bulk", backlog.Records())
+				})
+
+				t.Logf("the copy took %v", took)
+				if took > 2*length {
+					t.Errorf("the copy took %v, and the disk needs %v", took, length)
+				}
+			})
 		})
-		if took > 2*length {
-			t.Errorf("the copy took %v, and the disk needs %v", took, length)
-		}
-	})
+	}
 }
 
 // TestDeadLettersTakeTurns has letters that are too large for a light writer.

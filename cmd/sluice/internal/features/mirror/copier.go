@@ -59,7 +59,7 @@ type task struct {
 	skipped bounds
 	// emptyTo is an offset below which the copy has no record, so that its log start need not wait.
 	emptyTo kafkaproto.Offset
-	// copiedAt is when a fetch last succeeded or the task began, by the monotonic clock.
+	// copiedAt is when its fetcher last made progress for it or the task began, by the monotonic clock.
 	copiedAt time.Duration
 	progress
 }

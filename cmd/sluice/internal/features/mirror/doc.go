@@ -1,6 +1,6 @@
 // Package mirror copies topics from another Kafka-protocol cluster and keeps their offsets (docs/backup-and-migration/migrate.md).
 //
-//	partition leader   records                      copier.go, fetch.go, window.go, cursor.go, begun.go, skip.go, horizon.go, producers.go
+//	partition leader   records                      copier.go, fetch.go, delivery.go, window.go, cursor.go, begun.go, skip.go, horizon.go, producers.go
 //	group coordinator  group positions and settings groups*.go, positions.go, group_settings.go
 //	active controller  topics, settings and ACLs    topics.go, settings.go, facts.go, acls.go, chain.go
 //	any broker         requests and promotion       manage.go, preview.go, gaps.go, promote.go, force.go, survey.go
@@ -29,5 +29,6 @@
 //	M13 Settings are copied only if two brokers of the source, or its only one, describe them alike (agreement.go).
 //
 // A broker runs four goroutines for each mirror that is not promoted, and one for each source broker that it fetches
-// from. The feature's task group waits for them. They block on the network, so the simulator runs no mirrors.
+// from, which starts and awaits two more in each round. The feature's task group waits for them.
+// They block on the network, so the simulator runs no mirrors.
 package mirror

@@ -16,11 +16,9 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	async "github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/kafkaproto/units"
-	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -35,46 +33,96 @@ const (
 	// commitWait is how long a partition that is slow to commit delays the others of its fetcher. A slower
 	// commit fails nothing: the partition joins a later fetch.
 	commitWait = 100 * time.Millisecond
-	// turnPatience is how long a partition that waits for admission delays the others of its fetcher.
-	turnPatience = time.Second
-	// batchesPerAppend limits the time for which one append holds the Raft group's lock.
-	batchesPerAppend = 512
 	// fetchByID is the first version of Fetch that names topics by id.
 	fetchByID = 13
 )
 
-// fetchFrom fetches from one source broker until no task is routed there.
+// fetchFrom fetches from one source broker until no task is routed there. Each round writes one response while it
+// fetches the next. Only between rounds does a cursor open or advance, or a task leave the fetcher.
 func (c *copier) fetchFrom(ctx context.Context, broker int32) {
 	var w window
 	defer c.r.windows.grant(&w, 0)
 
+	var accepted []*delivery
 	for round := 1; ctx.Err() == nil; round++ {
 		tasks, budget, delay := c.tasksOf(broker, &w)
 		if len(tasks) == 0 {
 			return
 		}
-		if delay > 0 {
-			c.r.sleep(ctx, min(delay, scanInterval))
-			continue
-		}
+
+		accepted = deliveriesOf(tasks, accepted)
 		routed := len(tasks)
-		if tasks = slices.DeleteFunc(tasks, func(t *task) bool { return !c.prepare(ctx, t) }); len(tasks) == 0 {
-			c.r.sleep(ctx, commitWait/10)
-			continue
+		tasks = slices.DeleteFunc(tasks, func(t *task) bool { return !c.open(ctx, t) })
+		plan := fetchPlan{broker: broker, tasks: tasks, budget: budget, delay: delay, partial: len(tasks) < routed}
+		resp := c.writeAndFetch(ctx, accepted, plan, &w)
+
+		failed := make(map[*task]bool)
+		for _, d := range accepted {
+			if d.err != nil {
+				failed[d.task] = true
+				c.fail(ctx, d.task, d.err)
+			}
 		}
 
-		orderByTurn(tasks)
-		plan := fetchPlan{broker: broker, round: round, tasks: tasks, budget: budget, partial: len(tasks) < routed}
-		c.fetch(ctx, plan, &w)
+		resp.tasks = slices.DeleteFunc(resp.tasks, func(t *task) bool { return failed[t] })
+		accepted = c.accept(ctx, resp, round)
+	}
+}
+
+// writeAndFetch writes the last response and returns the next, which has no tasks if no request was due.
+func (c *copier) writeAndFetch(ctx context.Context, accepted []*delivery, plan fetchPlan, w *window) (resp response) {
+	// The request may wait for as long as the writes take, and for commitWait more.
+	patient, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	steps := []func(){
+		func() {
+			c.deliver(ctx, accepted)
+			c.r.sleep(patient, commitWait)
+			cancel()
+		},
+		func() {
+			ready := c.awaitReady(patient, plan, accepted)
+			cancel()
+			if len(ready) > 0 {
+				orderByTurn(ready)
+				plan.tasks, plan.partial = ready, plan.partial || len(ready) < len(plan.tasks)
+				resp = c.fetch(ctx, plan, w)
+			}
+		},
+	}
+	async.Parallel(ctx, len(steps), func(i int) { steps[i]() })
+	return resp
+}
+
+// awaitReady waits for the throttle and for commits, and returns the tasks that can take another response.
+func (c *copier) awaitReady(ctx context.Context, plan fetchPlan, accepted []*delivery) []*task {
+	if plan.delay > 0 && !c.r.sleep(ctx, plan.delay) {
+		return nil
+	}
+
+	unsettled := func(t *task) bool { return t.p.HighWatermark() < t.settle }
+	for _, d := range accepted {
+		if t := d.task; unsettled(t) && !c.commitsSlowly(t.p) {
+			_ = awaitCommit(ctx, t.p, t.settle) // A partition that is still behind joins a later fetch.
+		}
+	}
+
+	for {
+		ready := slices.DeleteFunc(slices.Clone(plan.tasks), unsettled)
+		if len(ready) > 0 || !c.r.sleep(ctx, commitWait/10) {
+			return ready
+		}
 	}
 }
 
 // fetchPlan is one request of a fetcher.
 type fetchPlan struct {
 	broker int32
-	round  int
 	tasks  []*task
 	budget int32
+	// delay is how long the throttle holds the request back.
+	delay time.Duration
 	// partial means that a task is left out until its commit or download has finished.
 	partial bool
 }
@@ -124,8 +172,8 @@ func (c *copier) charge(bytes int, rate int64, took time.Duration) {
 	}
 }
 
-// prepare reports whether a task can take another response.
-func (c *copier) prepare(ctx context.Context, t *task) bool {
+// open reports whether a task has a cursor.
+func (c *copier) open(ctx context.Context, t *task) bool {
 	if t.cursor == nil {
 		opened, err := openCursor(t.p.Log())
 		if segment.AsPending(err) != nil { // the last batch is being downloaded
@@ -138,7 +186,7 @@ func (c *copier) prepare(ctx context.Context, t *task) bool {
 		t.cursor, t.settle, t.described = opened, opened.end, nil
 		t.turn = turn{} // Another fetcher counts other rounds.
 	}
-	return t.p.HighWatermark() >= t.settle
+	return true
 }
 
 // fetchKey identifies a partition in a response, by topic name or by topic id.
@@ -179,8 +227,16 @@ func fetchRequest(plan fetchPlan) kmsg.Request {
 	return req
 }
 
-// fetch copies one response.
-func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
+// response is the outcome of one request.
+type response struct {
+	tasks  []*task
+	parts  map[*task]*kmsg.FetchResponseTopicPartition
+	seenMs int64
+	err    error
+}
+
+// fetch sends one request. It changes no task, because the last response is still being written.
+func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) response {
 	tasks := plan.tasks
 	asked := c.r.o.Clock.Steady()
 	raw, err := c.r.source.Broker(int(plan.broker)).Request(ctx, fetchRequest(plan))
@@ -190,16 +246,25 @@ func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		for _, t := range tasks {
-			c.fail(ctx, t, explain(err))
-		}
-		return
+		return response{tasks: tasks, err: explain(err)}
 	}
 
 	parts, bytes := partsOf(resp, tasks)
 	c.charge(bytes, tasks[0].mirror.Throttle, took)
 	if !plan.partial || bytes >= int(plan.budget/2) { // Without its busy partition, a response says nothing about the link.
 		w.observe(bytes, took)
+	}
+	return response{tasks: tasks, parts: parts, seenMs: clock.Stamp(c.r.o.Clock)}
+}
+
+// accept advances the cursors over a response, and returns what must be written.
+func (c *copier) accept(ctx context.Context, resp response, round int) (accepted []*delivery) {
+	tasks, parts := resp.tasks, resp.parts
+	if resp.err != nil {
+		for _, t := range tasks {
+			c.fail(ctx, t, resp.err)
+		}
+		return nil
 	}
 
 	// One lookup serves all partitions. Those of a new mirror are often all out of range.
@@ -217,28 +282,24 @@ func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
 	boundsOf := c.r.source.bounds(ctx, doubted)
 	described := c.r.source.compactions(ctx, slices.Compact(undescribed))
 
-	unsettled := make(map[*engine.Partition]kafkaproto.Offset)
 	for _, t := range tasks {
 		part := parts[t]
 		if part == nil { // a throttled response has no partitions
 			continue
 		}
-		err := c.take(ctx, t, part, boundsOf, described)
+		d, err := c.take(ctx, t, part, boundsOf, described)
 		if len(part.RecordBatches) > 0 {
-			t.turn = turn{round: plan.round, bytes: len(part.RecordBatches)}
+			t.turn = turn{round: round, bytes: len(part.RecordBatches)}
 		}
 		t.turn.behind = int64(t.cursor.next) < part.HighWatermark
 		if err != nil {
 			c.fail(ctx, t, err)
-		} else if t.p.HighWatermark() < t.settle && !c.commitsSlowly(t.p) {
-			unsettled[t.p] = t.settle
+		} else if d != nil {
+			d.seenMs = resp.seenMs
+			accepted = append(accepted, d)
 		}
 	}
-	bounded, cancel := context.WithTimeout(ctx, commitWait)
-	defer cancel()
-	for p, end := range unsettled {
-		_ = awaitCommit(bounded, p, end) // prepare skips the partitions that are still behind
-	}
+	return accepted
 }
 
 // commitsSlowly reports whether a partition replicates through the bucket, for which the others must not wait.
@@ -278,113 +339,52 @@ func awaitCommit(ctx context.Context, p *engine.Partition, end kafkaproto.Offset
 	return async.AwaitErr(ctx, func(done func(error)) { p.WhenCommitted(end, done) })
 }
 
-// take appends one partition's part of a response.
-func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopicPartition, boundsOf boundsLookup, described compactionLookup) error {
+// take accepts one partition's part of a response. It returns nil if the cursor is still looking for its position.
+func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopicPartition, boundsOf boundsLookup, described compactionLookup) (*delivery, error) {
 	source := bounds{kafkaproto.Offset(part.LogStartOffset), kafkaproto.Offset(part.HighWatermark)}
 	switch err := kerr.ErrorForCode(part.ErrorCode); {
 	case isOutOfRange(t, part):
 		// A new leader's high watermark may lag in Fetch, but not in ListOffsets (KIP-207).
 		if source, err = boundsOf(t.p.TP()); err != nil {
-			return err
+			return nil, err
 		}
 		tried := t.cursor.next
 		if err := t.cursor.reposition(source); err != nil || t.cursor.next != tried {
-			return err
+			return nil, err
 		}
-		return explain(kerr.OffsetNotAvailable)
+		return nil, explain(kerr.OffsetNotAvailable)
 	case err != nil:
-		return explain(err)
+		return nil, explain(err)
 	}
 	if err := c.r.require(t.mirror, acl.Write, acl.Topic(t.p.TP().Topic)); err != nil {
-		return err
+		return nil, err
 	}
 	t.settle = t.cursor.end
 	fresh := t.cursor.fresh
 	c.allowSkip(t, source)
 	if err := c.checkBeginning(t, source); err != nil {
-		return err
+		return nil, err
 	}
 	batches, err := t.cursor.accept(part.RecordBatches, source)
 	if err != nil || !t.cursor.verified() {
-		return err
+		return nil, err
 	}
 	if !fresh && slices.ContainsFunc(batches, hasGap) {
 		if err := c.checkHorizon(t, described); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if err := c.writeInTurn(ctx, t, batches, source.start); err != nil {
-		return err
-	}
+
+	// The skip is recorded before it is written, because the writes may end after any append.
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if to := min(source.start, t.cursor.end); t.cursor.skip != nil && to > t.settle && (t.begun || !fresh) {
-		t.skipped = bounds{t.settle, to}
+	skipped := bounds{t.settle, min(source.start, t.cursor.end)}
+	if t.cursor.skip != nil && skipped.end > skipped.start && (t.begun || !fresh) && skipped != t.skipped {
+		t.skipped = skipped
 		c.r.log.Info("skipped offsets that the source's acked retention had deleted", "partition", t.p.TP().String(),
-			"offsets", fmt.Sprintf("%d to %d", t.settle, to-1))
+			"offsets", fmt.Sprintf("%d to %d", skipped.start, skipped.end-1))
 	}
-	t.copiedAt = c.r.o.Clock.Steady()
-	t.progress = progress{verified: true, source: source, seenMs: clock.Stamp(c.r.o.Clock)}
-	return nil
-}
-
-// writeInTurn is write once the disk and the followers have room. All mirrors share one user's part of them.
-func (c *copier) writeInTurn(ctx context.Context, t *task, batches []batch.Batch, sourceStart kafkaproto.Offset) error {
-	request := engine.TurnRequest{Writer: &t.writer, Patience: turnPatience}
-	nowMs := clock.Stamp(c.r.o.Clock)
-	for _, b := range batches {
-		request.Weight += c.r.o.Engine.Weigh(&t.writer, len(b), nowMs)
-	}
-
-	turn := c.r.o.Engine.TakeTurn(t.p, request)
-	defer func() { turn.End(t.p.LogEnd()) }()
-	if turn != nil {
-		c.r.o.CountMirrored(t.mirror.Name, t.p.TP().Topic, request.Weight, turn.Waits())
-	}
-
-	if turn.Waits() { // The cursor has accepted the batches, so they are written even if ctx ends.
-		_ = async.AwaitErr(ctx, func(done func(error)) { turn.WhenBegun(func() { done(nil) }) })
-	}
-	return c.write(t, batches, c.allowedStart(t.p, sourceStart))
-}
-
-// write appends batches and follows the source's log start, unless the mirror has changed (M5).
-func (c *copier) write(t *task, batches []batch.Batch, start kafkaproto.Offset) error {
-	c.r.appending.RLock()
-	defer c.r.appending.RUnlock()
-	if !c.r.isCurrent(t.mirror) {
-		return errChanged
-	}
-	for len(batches) > 0 {
-		chunk := nextAppend(batches)
-		batches = batches[len(chunk):]
-		if err := t.p.AppendMirrored(chunk, t.epoch); err != nil {
-			// Deleting may be what frees the disk.
-			return errors.Join(err, followStart(t.p, start))
-		}
-	}
-	return followStart(t.p, start)
-}
-
-// nextAppend returns the first batches, up to batchesPerAppend of them and about fetchBudget bytes.
-func nextAppend(batches []batch.Batch) []batch.Batch {
-	bytes := 0
-	for i, b := range batches {
-		if i == batchesPerAppend || bytes >= fetchBudget {
-			return batches[:i]
-		}
-		bytes += len(b)
-	}
-	return batches
-}
-
-// followStart deletes by a rule, because lost metadata may have undone a promotion.
-func followStart(p *engine.Partition, start kafkaproto.Offset) error {
-	why := gate.Rule("the log start of the mirror's source")
-	if start = min(start, p.HighWatermark()); start <= p.LogStart() || !p.Log().Gate().Allows(why) {
-		return nil
-	}
-	return p.Trim(start, why)
+	return &delivery{task: t, batches: batches, source: source}, nil
 }
 
 // fail gives a task back to the copier. The fetcher must not use it afterwards.
