@@ -65,6 +65,7 @@ final class Members {
     try (Member restarted = new Member(broker.consumer(settings), topic)) {
       soon("it reads what was added while it was stopped", 20, () -> restarted.values.equals(List.of("2")));
     }
+    broker.admin.deleteConsumerGroups(List.of(topic)).all().get(); // GroupAdmin lists the groups by their type.
   }
 
   private void sendTo(String topic, int partition) throws Exception {
