@@ -320,7 +320,8 @@ func resumeBucket(d *deployment) {
 
 // restoreBackup restores a new broker from nothing but an archive's bucket.
 func restoreBackup(t *testing.T, bucket string) {
-	s := site.Start(t, 1, slices.Concat(commonSettings, bucketSettings(bucket))...)
+	enforced := []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
+	s := site.Start(t, 1, slices.Concat(commonSettings, bucketSettings(bucket), enforced)...)
 	d := &deployment{fleet: &fleet{s}}
 	d.Sluice("cluster restore --yes")
 	d.Holds("tiered", 0, 10)
