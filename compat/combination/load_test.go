@@ -142,7 +142,8 @@ func (p *producer) draw() *write {
 		partition: partition{p.topic.name, int32(key % partitionCount)},
 		sent:      time.Now().Truncate(time.Millisecond), matches: p.rng.IntN(2) == 0,
 	}
-	w.backfill = w.partition.number == 0 && !compacts(p.topic.settings) && !isQueue(p.topic.settings)
+	acceptsOld := p.topic.settings["message.timestamp.before.max.ms"] == unset
+	w.backfill = acceptsOld && w.partition.number == 0 && !compacts(p.topic.settings) && !isQueue(p.topic.settings)
 	for range 8 {
 		w.value += fmt.Sprintf("%016x", p.rng.Uint64())
 	}
