@@ -220,6 +220,9 @@ func (n *Node) assemble(ctx context.Context) error {
 		return err
 	}
 	n.store = n.parts.Store
+	if err := n.authn.KeepPACRealms(n.o.fs, n.o.Dir, n.o.Logger); err != nil {
+		return err
+	}
 	n.enter(admin.Starting, "metadata", "loading")
 	if err := n.parts.OpenMetadata(); err != nil {
 		return err

@@ -2,11 +2,15 @@ package authn
 
 import (
 	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/kerberos/kerberostest"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 func TestAccountNamesFollowTheRules(t *testing.T) {
@@ -35,17 +39,49 @@ func TestAccountNamesFollowTheRules(t *testing.T) {
 	}
 }
 
+func logInWithPACs(t *testing.T, s *Service, client string, pacs ...[]byte) Step {
+	a := kerberostest.NewAttempt(client, serviceKey, time.Now())
+	for _, pac := range pacs {
+		a.AddPAC(pac)
+	}
+
+	exchange := s.Listener("SASL_PLAINTEXT").Mechanisms[0].Start()
+	check(t, exchange(t.Context(), a.Token()).Err)
+	return exchange(t.Context(), a.Choice(1))
+}
+
+func TestRealmNeedsPACsAfterARestart(t *testing.T) {
+	dir, settings := t.TempDir(), kerberosSettings(t, kerberosRulesKey+"=RULE:[1:$1]")
+	start := func() (*Service, error) {
+		s := newService(t, settings...)
+		return s, s.KeepPACRealms(vfs.OS(), dir, slog.New(slog.DiscardHandler))
+	}
+
+	withLoginName := kerberostest.PAC("bystander", "b@example.test", serviceKey.Value())
+	for _, client := range []string{"bystander@A.TEST", "bystander@B.TEST"} {
+		s, err := start()
+		check(t, err)
+		check(t, logInWithPACs(t, s, client).Err)
+		check(t, logInWithPACs(t, s, client, withLoginName).Err)
+	}
+
+	s, err := start()
+	check(t, err)
+	for _, client := range []string{"chris@A.TEST", "chris@B.TEST"} {
+		if step := logInWithPACs(t, s, client); !errors.Is(step.Err, errNoPAC) {
+			t.Errorf("%s without a PAC: got %+v", client, step)
+		}
+	}
+
+	check(t, os.WriteFile(filepath.Join(dir, pacFileName), []byte("[{"), 0o600))
+	if _, err := start(); err == nil {
+		t.Error("a corrupt file is ignored")
+	}
+}
+
 func TestRealmWithLoginNamesNeedsPACs(t *testing.T) {
 	s := newService(t, kerberosSettings(t, kerberosRulesKey+"=RULE:[1:$1]")...)
-	logIn := func(client string, pacs ...[]byte) Step {
-		a := kerberostest.NewAttempt(client, serviceKey, time.Now())
-		for _, pac := range pacs {
-			a.AddPAC(pac)
-		}
-		exchange := s.Listener("SASL_PLAINTEXT").Mechanisms[0].Start()
-		check(t, exchange(t.Context(), a.Token()).Err)
-		return exchange(t.Context(), a.Choice(1))
-	}
+	logIn := func(client string, pacs ...[]byte) Step { return logInWithPACs(t, s, client, pacs...) }
 	withoutLogon := kerberostest.PAC("", "", serviceKey.Value())
 	withOneName := kerberostest.PAC("christine", "", serviceKey.Value())
 
