@@ -64,17 +64,22 @@ func (w *wiretap) forward(from, to net.Conn) {
 	_ = to.Close()
 }
 
+// newFleetWithSecret prepares three brokers that share a secret and have a keystore.
+func newFleetWithSecret(t *testing.T, binary string) *fleet {
+	secret := filepath.Join(t.TempDir(), "secret")
+	site.Must(t, os.WriteFile(secret, []byte("the secret of the brokers"), 0o600))
+	return &fleet{site.New(t, 3, cluster.Options{Binary: binary, Overrides: []string{
+		"default.replication.factor=3", "sluice.peer.secret.file=" + secret,
+		"ssl.keystore.location=" + testcert.NewCA(t).Issue(t, "broker").File,
+	}})}
+}
+
 // startTapped starts three brokers that share a secret, have a TLS listener, and reach each other only through a wiretap.
 func startTapped(t *testing.T, binary string) (*fleet, *wiretap) {
 	tap := &wiretap{}
 	t.Cleanup(tap.running.Wait)
 
-	secret := filepath.Join(t.TempDir(), "secret")
-	site.Must(t, os.WriteFile(secret, []byte("the secret of the brokers"), 0o600))
-	f := &fleet{site.New(t, 3, cluster.Options{Binary: binary, Overrides: []string{
-		"default.replication.factor=3", "sluice.peer.secret.file=" + secret,
-		"ssl.keystore.location=" + testcert.NewCA(t).Issue(t, "broker").File,
-	}})}
+	f := newFleetWithSecret(t, binary)
 
 	var seeds []string
 	for _, b := range f.Brokers {
@@ -120,4 +125,38 @@ func TestPeersEncryptAfterARollingUpgrade(t *testing.T) {
 	f.replace(f.Brokers[0], current, true)
 	write("after finalizing", false)
 	f.Expect(0, fmt.Sprintf(`^(%s\n){%d}$`, tappedValue, written), fmt.Sprint("consume payroll -q -n ", written))
+}
+
+// The previous release has not noted that the only TLS listeners are dynamic settings.
+func TestPeersEncryptAfterAStoppedUpgrade(t *testing.T) {
+	t.Parallel()
+	previous := cluster.BinaryOfRelease(t, released(t)[lastWithClearTextPeers-1])
+
+	for _, dynamicTLS := range []bool{true, false} {
+		t.Run(fmt.Sprint("dynamic TLS ", dynamicTLS), func(t *testing.T) {
+			f := newFleetWithSecret(t, previous)
+			f.startAll()
+			f.Healthy()
+			for i, b := range f.Brokers {
+				if dynamicTLS {
+					f.Sluice(fmt.Sprintf("config set broker %d listeners=PLAINTEXT://%s,SSL://%s", i+1, b.Address(), cluster.FreeAddress(t)))
+				}
+			}
+			f.Healthy()
+			f.Stop()
+
+			for _, b := range f.Brokers {
+				b.SetBinary(cluster.Binary(t))
+			}
+			f.startAll()
+			f.Healthy()
+
+			for _, b := range f.Brokers {
+				logged := func(encrypted bool) bool { return strings.Contains(b.Output(), fmt.Sprintf(`"encrypted":%t`, encrypted)) }
+				if !logged(dynamicTLS) || logged(!dynamicTLS) {
+					t.Errorf("%s has encrypted connections: %t, and others: %t", b.Address(), logged(true), logged(false))
+				}
+			}
+		})
+	}
 }

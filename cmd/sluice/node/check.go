@@ -25,6 +25,7 @@ import (
 func Check(static *config.Static, dir string) ([]config.Warning, error) {
 	settings := config.NewResolver(static)
 	warnings, err := check(settings, dir)
+	err = errors.Join(err, checkStoredACLs(vfs.OS(), dir, static))
 	return append(warnings, loopbackNames(context.Background(), net.DefaultResolver, static, settings.Broker())...), err
 }
 

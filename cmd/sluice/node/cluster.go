@@ -71,7 +71,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	if c.shared, err = n.chooseSharedPort(fsys, joined); err != nil {
 		return err
 	}
-	if err := n.listenForPeers(c, fsys); err != nil {
+	if err := n.listenForPeers(c, fsys, joined); err != nil {
 		return err
 	}
 	n.cluster = c

@@ -34,9 +34,12 @@ func (n *Node) applySettings() {
 
 // hasDynamicTLS reports whether the listeners are a dynamic setting, and any listener then uses TLS.
 func (n *Node) hasDynamicTLS() bool {
-	dynamic := n.config.Layers().BrokerOverrides()
+	return usesDynamicTLS(n.o.Static, n.config.Layers().BrokerOverrides())
+}
+
+func usesDynamicTLS(static *config.Static, dynamic map[string]string) bool {
 	_, set := dynamic["listeners"]
-	return set && n.o.Static.With("dynamic", dynamic).UsesTLS()
+	return set && static.With("dynamic", dynamic).UsesTLS()
 }
 
 // StartSettings returns the static settings, overridden by the dynamic ones with which the listeners were opened.

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/liveness"
@@ -27,7 +28,7 @@ import (
 
 // listenForPeers opens the way to the other brokers. Unless all of them are on this machine it takes a
 // secret or mutual TLS (ruling 22).
-func (n *Node) listenForPeers(c *cluster, fsys vfs.FS) error {
+func (n *Node) listenForPeers(c *cluster, fsys vfs.FS, joined bool) error {
 	p, err := n.o.Static.Peer()
 	if err != nil {
 		return err
@@ -44,6 +45,9 @@ func (n *Node) listenForPeers(c *cluster, fsys vfs.FS) error {
 	// A dedicated controller cannot tell whether clients use TLS before it has the metadata, which holds their credentials.
 	o.Encrypt = n.o.Static.UsesTLS() || n.o.Static.IsDedicatedController()
 	o.RecordedLevel, _ = store.RecordedLevel(fsys, n.o.Dir) // A new directory has none, and the store reports any other error.
+	if !o.Encrypt && joined && o.RecordedLevel < feature.Level13 { // An older release leaves no note in addressFileName.
+		o.Encrypt = mayHaveDynamicTLS(fsys, n.o.Dir, n.o.Static)
+	}
 	c.sharePort(&o)
 	c.tcp, err = transport.NewTCP(o)
 	if errors.Is(err, transport.ErrUnguarded) {
