@@ -26,17 +26,17 @@ func newSite(t *testing.T, deb string) *site {
 		t: t, brokers: machines[:3], ledger: &ledger{client: machines[3]},
 		install: readPage(t, "start/install.md"), deploy: readPage(t, "operate/deploy.md"),
 	}
-	s.installPackage(deb)
+	s.installPackage(deb, s.install.line("apt install"))
 
 	s.brokers[0].run(s.deploy.span("> peer.secret"))
 	s.share(s.brokers[0], "peer.secret")
 	return s
 }
 
-func (s *site) installPackage(deb string) {
+func (s *site) installPackage(deb, command string) {
 	for _, m := range s.brokers {
 		m.put(deb)
-		m.run(s.install.line("apt install"))
+		m.run(command)
 		m.run("rm ./*.deb")
 	}
 }
@@ -204,7 +204,22 @@ func (s *site) recoverWithSurveys() {
 	s.awaitHealth()
 }
 
-// TestMachinesUpgrade follows docs/operate/upgrade.md from the package of the latest release.
+const runsInstalledBinary = "sudo cmp /proc/$(systemctl show sluice --value --property MainPID)/exe /usr/bin/sluice"
+
+// replacePackage installs another release, checks each broker's file with it, and does a rolling restart.
+func (s *site) replacePackage(deb, command string) {
+	s.installPackage(deb, command)
+	s.runAll(readPage(s.t, "operate/upgrade.md").span("config lint"))
+
+	for _, m := range s.brokers {
+		s.awaitHealth()
+		m.run("sudo systemctl restart sluice")
+		m.run(runsInstalledBinary)
+	}
+	s.awaitHealth()
+}
+
+// TestMachinesUpgrade follows docs/operate/upgrade.md from the package of the latest release: up, back, and up for good.
 func TestMachinesUpgrade(t *testing.T) {
 	t.Parallel()
 	deb := artifact(t, ".deb")
@@ -218,6 +233,15 @@ func TestMachinesUpgrade(t *testing.T) {
 	s := newSite(t, old[0])
 	s.start(1, 2, 3)
 	s.createTopic()
+	upgrade := readPage(t, "operate/upgrade.md")
+
+	s.ledger.during(func() {
+		s.replacePackage(deb, s.install.line("apt install"))
+		s.replacePackage(old[0], upgrade.span("--allow-downgrades")+" --yes")
+		s.runAll("sluice version | grep -F " + strings.Split(filepath.Base(old[0]), "_")[1])
+	})
+	s.ledger.verify("the rollback")
+
 	processes := make(map[*machine]string)
 	for _, m := range s.brokers {
 		m.writeFile("/etc/needrestart/conf.d/automatic.conf", "$nrconf{restart} = 'a';")
@@ -225,7 +249,7 @@ func TestMachinesUpgrade(t *testing.T) {
 	}
 
 	s.ledger.during(func() {
-		s.installPackage(deb)
+		s.installPackage(deb, s.install.line("apt install"))
 		for _, m := range s.brokers {
 			m.expect(processes[m], "NeedDaemonReload=no")
 		}
@@ -238,10 +262,10 @@ func TestMachinesUpgrade(t *testing.T) {
 
 		// Without the package's exemption, needrestart does restart a broker.
 		s.brokers[2].run("sudo rm /etc/needrestart/conf.d/sluice.conf; sudo needrestart")
-		s.runAll("sudo cmp /proc/$(systemctl show sluice --value --property MainPID)/exe /usr/bin/sluice")
+		s.runAll(runsInstalledBinary)
 		s.awaitHealth()
 
-		s.brokers[0].run(readPage(t, "operate/upgrade.md").block("sluice cluster upgrade"))
+		s.brokers[0].run(upgrade.block("sluice cluster upgrade"))
 	})
 	s.ledger.verify("the upgrade")
 
