@@ -144,7 +144,7 @@ registry:
   service: {type: ClusterIP, annotations: {}}
 
 # It takes effect only if the cluster's network plugin enforces policies. The external port stays open.
-# Policies add up, so it would open ports that your own policies close: set enabled=false if you have some.
+# Policies add up, so Helm adds none beside a NetworkPolicy of your own for these pods, until you set enabled to false or true.
 # An upgrade that would begin to close a port to other namespaces fails until enabled=false, clients or monitoring makes that choice.
 networkPolicy:
   # true, false or auto. auto is true, but opens the console or registry that has an Ingress, a NodePort or a LoadBalancer to all.

@@ -29,8 +29,9 @@ const (
 func TestKubernetesSafeguards(t *testing.T) {
 	t.Parallel()
 	newKubelet(t, time.Second).runSteps([]chartStep{
-		{"open release", upgradeOpenRelease}, {"failed stop", startAfterFailedStop}, {"fewer replicas", lowerReplicasWithoutDrain},
-		{"empty seeds", emptySeeds}, {"rollback of TLS", rollBackTLS}, {"authorizer", dropAuthorizer},
+		{"own policy", keepOwnPolicy}, {"open release", upgradeOpenRelease}, {"failed stop", startAfterFailedStop},
+		{"fewer replicas", lowerReplicasWithoutDrain}, {"empty seeds", emptySeeds}, {"rollback of TLS", rollBackTLS},
+		{"authorizer", dropAuthorizer},
 	})
 }
 
@@ -45,6 +46,55 @@ func (k *kubelet) uninstall() {
 	for _, name := range operatedPods {
 		k.awaitDeletion(namespaced + "/pods/" + name)
 	}
+}
+
+// keepOwnPolicy renders an installation beside the user's network policies. It installs nothing.
+func keepOwnPolicy(k *kubelet) {
+	const (
+		policies = "/apis/networking.k8s.io/v1/namespaces/test/networkpolicies"
+		denyAll  = `"podSelector": {}`
+		lists    = `--set-json=networkPolicy.clients=[],networkPolicy.monitoring=[]`
+	)
+	create := func(name, spec string) {
+		k.must("POST", policies, fmt.Sprintf(`{"metadata": {"name": %q}, "spec": {%s}}`, name, spec), nil)
+	}
+	install := func(succeeds bool, values ...string) {
+		k.t.Helper()
+		args := []string{"template", "sluice", artifact(k.t, ".tgz"), "--dry-run=server", "--take-ownership", quickPods, "--set=podLabels.team=data"}
+		if output := k.finish(k.helm(append(args, values...)...), succeeds); !succeeds {
+			contains(k.t, output, "NetworkPolicy own", "networkPolicy.enabled=false")
+		}
+	}
+	expression := func(key, operator, values string) string {
+		return fmt.Sprintf(`"podSelector": {"matchExpressions": [{"key": %q, "operator": %q, "values": [%s]}]}`, key, operator, values)
+	}
+
+	for spec, restricts := range map[string]bool{
+		denyAll:                                 true,
+		denyAll + `, "policyTypes": ["Egress"]`: false,
+		`"podSelector": {"matchLabels": {"app.kubernetes.io/name": "sluice", "team": "data"}}`: true,
+		`"podSelector": {"matchLabels": {"app.kubernetes.io/name": "sluice", "team": "shop"}}`: false,
+		expression("team", "In", `"data", "shop"`):                                             true,
+		expression("team", "NotIn", `"data"`):                                                  false,
+		expression("tier", "NotIn", `"web"`):                                                   true,
+		expression("tier", "Exists", ""):                                                       false,
+		expression("tier", "DoesNotExist", ""):                                                 true,
+	} {
+		create("own", spec)
+		install(!restricts)
+		k.must("DELETE", policies+"/own", "", nil)
+	}
+
+	create("own", denyAll)
+	for _, choice := range []string{withoutPolicy, "--set=networkPolicy.enabled=true", lists} {
+		install(true, choice)
+	}
+
+	// Beside the chart's first policy, only logins add another one.
+	create("sluice", denyAll)
+	install(true)
+	install(false, withSASL)
+	k.must("DELETE", policies, "", nil)
 }
 
 // upgradeOpenRelease goes from the chart and the binary of 0.12, which have no network policy, to the current ones and back.
@@ -267,4 +317,11 @@ func dropAuthorizer(k *kubelet) {
 
 	k.finish(k.upgrade("sluice", withoutSASL, withoutPolicy, "--set="+choice), true)
 	k.latest["sluice-0"].host.consume()
+
+	// The reused values have the empty setting.
+	remedy := regexp.MustCompile(`--set '(.*?)'`).FindStringSubmatch(k.finish(k.upgrade("sluice", withSASL), false))
+	if remedy == nil {
+		k.t.Fatal("the refusal has no value that resolves it")
+	}
+	contains(k.t, k.finish(k.upgrade("sluice", withSASL, "--set="+remedy[1], "--dry-run=server"), true), "StandardAuthorizer")
 }

@@ -35,3 +35,17 @@ Who may reach the ports, as JSON:
 {{- $choice = print $choice "To have no network policy, or only your own, add --set networkPolicy.enabled=false" }}
 {{- merge $access (dict "closed" $closed "closes" $closes "choice" $choice) | toJson }}
 {{- end }}
+
+{{/* "true" if a label selector matches. It takes the selector and the labels. */}}
+{{- define "sluice.selects" -}}
+{{- $labels := last . }}
+{{- $matches := true }}
+{{- range $key, $value := get (first .) "matchLabels" | default dict }}
+{{- $matches = and $matches (hasKey $labels $key) (eq (get $labels $key | toString) $value) }}
+{{- end }}
+{{- range get (first .) "matchExpressions" | default list }}
+{{- $found := and (hasKey $labels .key) (or (not .values) (has (get $labels .key | toString) .values)) }}
+{{- $matches = and $matches (eq $found (has .operator (list "In" "Exists"))) }}
+{{- end }}
+{{- if $matches }}true{{ end }}
+{{- end }}

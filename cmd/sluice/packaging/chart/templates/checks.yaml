@@ -70,8 +70,26 @@
 {{- end }}
 {{- end }}
 
-{{- /* lookup finds nothing under helm template, so the hook in hooks.yaml repeats the checks of the ports and of TLS. */}}
+{{- /* Policies add up, so a new one of the chart opens what another policy closes. That needs a value that asks for it. */}}
 {{- $name := include "sluice.name" . }}
+{{- $opensLogins := not (hasKey $access "clients") }}
+{{- if and (not (kindIs "bool" (.Values.networkPolicy | default dict).enabled)) (or $access.closes $opensLogins) }}
+{{- $newest := ternary (print $name "-logins") $name $opensLogins }}
+{{- if not (lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace $newest) }}
+{{- range $policy := (lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace "").items }}
+{{- if and (ne $policy.metadata.name $name) (has "Ingress" $policy.spec.policyTypes) }}
+{{- range $selector := compact (list "sluice.selector" (ternary "sluice.controllerSelector" "" (gt (int $.Values.controllers.replicas) 0))) }}
+{{- $labels := merge (include $selector $ | fromYaml) $.Values.podLabels }}
+{{- if include "sluice.selects" (list ($policy.spec.podSelector | default dict) $labels) }}
+{{- fail (printf "the NetworkPolicy %s restricts this release's pods, and the chart's would open them further. To have only your own, add --set networkPolicy.enabled=false. To admit the release's namespace too, or those in networkPolicy.clients and networkPolicy.monitoring, add --set networkPolicy.enabled=true" $policy.metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* lookup finds nothing under helm template, so the hook in hooks.yaml repeats the checks of the ports and of TLS. */}}
 {{- if and $access.closes (lookup "v1" "Service" .Release.Namespace $name) }}
 {{- $closed := lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace $name | dig "metadata" "annotations" "sluice/closed-ports" "" }}
 {{- range $access.closes }}
@@ -111,6 +129,11 @@
 {{- fail (printf "the peer secret changes: set peer.previousSecret=%s in this upgrade, and remove it in the next" .secret.secretName) }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- /* The value that turned the authorizer off together with the logins must not outlast their return. */}}
+{{- $wasAnonymous := $brokers | dig "spec" "template" "metadata" "labels" "sluice/anonymous" "" }}
+{{- if and $wasAnonymous .Values.sasl.enabled (eq (.Values.config | default dict | dig "authorizer.class.name" "unset" | toString) "") }}
+{{- fail `the empty authorizer.class.name in config would let every user do everything: add --set 'config.authorizer\.class\.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer'. A later upgrade can empty it again` }}
 {{- end }}
 {{- range $set := list (list $brokers .Values.storage.size) (list $controllers .Values.controllers.storageSize) }}
 {{- $size := first $set | dig "metadata" "annotations" "sluice/storage-size" (last $set) }}
