@@ -78,6 +78,8 @@ until sluice topic list -i | grep _sluice_schemas; do sleep 0.1; done`}
 			for _, b := range primaries {
 				b.Kill()
 			}
+		case "run after: the standby is emptied":
+			block{script: prelude + `sluice -b "$STANDBY" topic delete orders --yes`}.run(t, dir, "")
 		case "run after: the primary starts":
 			block{script: prelude + `echo '"int"' > value.avsc; sluice -b "$STANDBY" schema register after-value value.avsc`}.run(t, dir, "")
 			cluster.StartAll(t, primaries)

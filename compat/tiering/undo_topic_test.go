@@ -99,7 +99,7 @@ func (r *rig) underLoad(topic string) (stop func() int) {
 // undoOneTopic runs the manual's commands on three secured brokers, while a producer writes to another topic: for a
 // deleted topic, and then for a trim of the restored one.
 func undoOneTopic(t *testing.T, server *seaweed.Server) {
-	blocks := backupPageBlocks(t, "I deleted a topic or records by mistake", 3)
+	blocks := backupPageBlocks(t, "I deleted a topic or records by mistake", 4)
 	r, login := startSecured(t, append(server.Settings("production"), keepObjects, tieredByDefault, "sluice.remote.upload.interval.ms=1000")...)
 	run := func(script string, variables ...string) string {
 		variables = append(variables, "SLUICE_BOOTSTRAP_SERVER="+r.Servers(), "LOGIN="+strings.Join(login, " "))
@@ -135,20 +135,20 @@ func undoOneTopic(t *testing.T, server *seaweed.Server) {
 
 	r.awaitBackedUp(ends)
 	r.mistake("topic delete orders --yes")
-	run(blocks[0])
+	run(blocks[0] + blocks[1])
 	requireRestored("orders")
-	run(blocks[0]) // A repetition changes nothing.
+	run(blocks[0] + blocks[1]) // A repetition changes nothing.
 
 	r.awaitBackedUp(ends)
 	_, before := r.mistake("topic trim orders --to end --yes")
-	if listed := run(blocks[1], "BEFORE="+before); !strings.Contains(listed, " 15000 ") {
+	if listed := run(blocks[2], "BEFORE="+before); !strings.Contains(listed, " 15000 ") {
 		t.Errorf("the dry run lists no backup with all records:\n%s", listed)
 	}
 	requireRestored("orders-restored")
 
 	for p := range 3 {
 		r.Sluice(fmt.Sprint("produce orders -k key -H trace=1 -p ", p), site.Numbers(5000, 5100)...)
-		run("cd $DIR\n"+strings.Replace(blocks[2], "-p 0", fmt.Sprint("-p ", p), 1), "END=5000", "DIR="+t.TempDir())
+		run("cd $DIR\n"+strings.Replace(blocks[3], "-p 0", fmt.Sprint("-p ", p), 1), "END=5000", "DIR="+t.TempDir())
 	}
 	newer := r.records("orders")
 	joined := slices.Sorted(slices.Values(r.records("orders-restored")))

@@ -152,8 +152,8 @@ func (e *env) exportCommand() *cobra.Command {
 		Use:   "export",
 		Short: "Print schemas, topics, queues, views, ACLs and quotas as a file for \"sluice apply\"",
 		Long: `Includes the topics that you may describe, except internal ones. Records, offsets, users, mirrors and broker
-settings are not exported. If the schema registry cannot be reached, the command warns and leaves out the schemas,
-unless --only names them. If anything else cannot be read, it fails and prints nothing.`,
+settings are not exported. If anything cannot be read, the command fails and prints nothing. A cluster needs no
+schema registry, unless --only names the schemas.`,
 		Example: `  sluice export > cluster.yaml
   sluice export --only topics,views
   sluice export | diff cluster.yaml -`,
