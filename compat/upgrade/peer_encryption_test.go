@@ -152,7 +152,9 @@ func TestPeersEncryptAfterAStoppedUpgrade(t *testing.T) {
 			f.Healthy()
 
 			for _, b := range f.Brokers {
-				logged := func(encrypted bool) bool { return strings.Contains(b.Output(), fmt.Sprintf(`"encrypted":%t`, encrypted)) }
+				logged := func(encrypted bool) bool {
+					return strings.Contains(b.Output(), fmt.Sprintf(`"encrypted":%t`, encrypted))
+				}
 				if !logged(dynamicTLS) || logged(!dynamicTLS) {
 					t.Errorf("%s has encrypted connections: %t, and others: %t", b.Address(), logged(true), logged(false))
 				}

@@ -44,7 +44,7 @@ func (n *Node) listenForPeers(c *cluster, fsys vfs.FS, joined bool) error {
 	}
 	// A dedicated controller cannot tell whether clients use TLS before it has the metadata, which holds their credentials.
 	o.Encrypt = n.o.Static.UsesTLS() || n.o.Static.IsDedicatedController()
-	o.RecordedLevel, _ = store.RecordedLevel(fsys, n.o.Dir) // A new directory has none, and the store reports any other error.
+	o.RecordedLevel, _ = store.RecordedLevel(fsys, n.o.Dir)        // A new directory has none, and the store reports any other error.
 	if !o.Encrypt && joined && o.RecordedLevel < feature.Level13 { // An older release leaves no note in addressFileName.
 		o.Encrypt = mayHaveDynamicTLS(fsys, n.o.Dir, n.o.Static)
 	}
