@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -186,8 +185,10 @@ func loseMajority(k *kubelet) {
 	}
 
 	_, section, _ := strings.Cut(read(k.t, checkout.root+"/docs/operate/kubernetes.md"), "## Offline commands")
-	for line := range strings.Lines(regexp.MustCompile("(?s)```sh\n(.*?)```").FindStringSubmatch(section)[1]) {
-		k.runAsOperator(line)
+	for _, block := range fencedBlock.FindAllStringSubmatch(section, 2) {
+		for line := range strings.Lines(block[1]) {
+			k.runAsOperator(line)
+		}
 	}
 
 	survivor().run("sluice", "cluster", "wait", "--healthy", "--nodes=4", "--timeout=5m")
