@@ -401,6 +401,22 @@ func TestFullDisk(t *testing.T) {
 	mustDo(t, again.Close())
 }
 
+func TestStartOnFullDiskAfterKillDuringRoll(t *testing.T) {
+	fs := vfs.Inject(vfs.Memory())
+	o := Options{FileBytes: 1 << 20, ExtendBytes: 4096}
+	j, _ := mustOpen(t, fs, o)
+	fs.SetBudget(0)
+	for term := uint64(1); len(walFiles(t, fs)) == 1; term++ { // until the reserve has become the next file
+		mustAppend(t, j, Record{groupN(1), HardState{Term: term}})
+	}
+
+	again, st, err := Open(fs, testDir, o)
+	if err != nil || show(st) != show(j.live()) {
+		t.Fatalf("open on a full disk: %v", err)
+	}
+	mustDo(t, again.Close())
+}
+
 func TestReserveSurvivesAPowerLoss(t *testing.T) {
 	for seed := range uint64(20) {
 		fs := vfs.PowerLoss(seed)

@@ -68,7 +68,7 @@ func Read(fsys vfs.FS, dir string) (*State, error) {
 type recovery struct {
 	state      *State
 	last       uint64   // sequence of the file that state comes from, 0 for a fresh journal
-	stale      []uint64 // files up to last, to be removed once the next one is durable
+	stale      []uint64 // files below last
 	unfinished []uint64 // files above last, whose checkpoint never became whole
 	cut        *replayed
 }
@@ -95,7 +95,7 @@ func recoverWith(fsys vfs.FS, dir string, replay func(seq uint64) (*replayed, er
 			return &recovery{state: r.state}, r.damaged
 		}
 		if r.whole {
-			rec.state, rec.last, rec.stale = r.state, seq, seqs[:i+1]
+			rec.state, rec.last, rec.stale = r.state, seq, seqs[:i]
 			if r.torn > 0 {
 				rec.cut = r
 			}
@@ -159,6 +159,10 @@ func (j *Journal) start(rec *recovery) error {
 	if err := j.fs.SyncDir(j.dir); err != nil {
 		return err
 	}
+	// The recovered file is durable now. After a crash during a roll there is no reserve, so the next file may need this space.
+	for _, seq := range rec.stale {
+		j.removeReplaced(seq)
+	}
 	j.mu.state = rec.state
 	j.adoptReserve()
 	if err := j.begin(rec.last + 1); err != nil {
@@ -167,11 +171,8 @@ func (j *Journal) start(rec *recovery) error {
 	if err := j.syncFile(j.mu.cur); err != nil {
 		return errors.Join(err, j.mu.cur.f.Close())
 	}
-	for _, seq := range rec.stale {
-		if err := j.fs.Remove(path.Join(j.dir, walName(seq))); err != nil {
-			j.o.Logger.Warn("failed to remove an old journal file; it only takes disk space; the next start tries again",
-				"file", walName(seq), "error", err)
-		}
+	if rec.last > 0 {
+		j.removeReplaced(rec.last)
 	}
 	j.extend()
 	j.syncMu.Lock()
@@ -181,6 +182,14 @@ func (j *Journal) start(rec *recovery) error {
 		return errors.Join(err, j.mu.cur.f.Close())
 	}
 	return nil
+}
+
+// removeReplaced removes a file that a newer, durable one replaces.
+func (j *Journal) removeReplaced(seq uint64) {
+	if err := j.fs.Remove(path.Join(j.dir, walName(seq))); err != nil {
+		j.o.Logger.Warn("failed to remove an old journal file; it only takes disk space; the next start tries again",
+			"file", walName(seq), "error", err)
+	}
 }
 
 // SetAside renames a damaged journal's files, durably, so that the next Open begins a new journal,

@@ -209,7 +209,12 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 			return nil, fmt.Errorf("check for a missing journal: %w", err)
 		}
 	}
-	j, state, err := journal.Open(s.fs, dir, s.journalOptions())
+	var j *journal.Journal
+	var state *journal.State
+	err := s.WithBallast(func() (err error) { // The journal may have used up its own reserve.
+		j, state, err = journal.Open(s.fs, dir, s.journalOptions())
+		return err
+	})
 	o := &opening{state: state}
 	if err != nil {
 		if !kafkaproto.IsCorrupt(err) || errors.Is(err, journal.ErrNewerFormat) {
