@@ -1,6 +1,7 @@
 package store
 
 import (
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -35,6 +36,33 @@ func (s *Store) WithBallast(write func() error) error {
 			return err
 		}
 	}
+}
+
+// ballastFS gives the ballast to every write. It suits only writes that can be repeated after they have failed in part.
+type ballastFS struct {
+	vfs.FS
+	s *Store
+}
+
+func (b ballastFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := b.FS.OpenFile(name, flag, perm)
+	if err != nil || flag == os.O_RDONLY {
+		return f, err
+	}
+	return ballastWriter{File: f, s: b.s}, nil
+}
+
+type ballastWriter struct {
+	vfs.File
+	s *Store
+}
+
+func (w ballastWriter) WriteAt(b []byte, pos int64) (n int, err error) {
+	err = w.s.WithBallast(func() (failed error) {
+		n, failed = w.File.WriteAt(b, pos)
+		return failed
+	})
+	return n, err
 }
 
 // release shrinks the file by one step, and reports whether it did.

@@ -56,7 +56,10 @@ func (r *walReplay) run() error {
 	if err := r.markGivenUp(); err != nil {
 		return fmt.Errorf("mark the partitions that may have lost records: %w", err)
 	}
-	report, err := r.replayOrKeep(dir)
+	report, err := r.replayOrKeep(s.fs, dir)
+	if vfs.IsNoSpace(err) {
+		report, err = r.replayOnFullDisk(dir)
+	}
 	if err != nil {
 		return err
 	}
@@ -96,11 +99,23 @@ func (r *walReplay) run() error {
 const afterWALLoss = "replicated partitions are rebuilt from other brokers, and other partitions go offline if they are known to " +
 	"lack records; see `sluice docs operate/recover`"
 
+// replayOnFullDisk repeats a replay with the space that the log does not use, and then with the ballast. A power loss
+// frees the space of unsynced appends, and another program may have taken it since.
+func (r *walReplay) replayOnFullDisk(dir string) (wal.Report, error) {
+	s := r.s
+	if _, _, separate := s.home.Source(); !separate {
+		if err := wal.Shrink(s.fs, dir, s.o.Gate); err != nil {
+			return wal.Report{}, err
+		}
+	}
+	return r.replayOrKeep(ballastFS{FS: s.fs, s: s}, dir)
+}
+
 // replayOrKeep writes each entry to its segment, or else keeps it unless its records are proved to be deleted.
-func (r *walReplay) replayOrKeep(dir string) (wal.Report, error) {
+func (r *walReplay) replayOrKeep(fsys vfs.FS, dir string) (wal.Report, error) {
 	s := r.s
 	var missing atomic.Bool
-	report, err := wal.Replay(s.fs, dir, func(id wal.SegmentID) (string, bool) {
+	report, err := wal.Replay(fsys, dir, func(id wal.SegmentID) (string, bool) {
 		name, ok := r.locate(id)
 		if info, err := s.fs.Stat(name); (!ok || err != nil || info.IsDir()) && !r.wasDeleted(id) {
 			missing.Store(true)

@@ -77,6 +77,7 @@ func (f *file) readHeader() (used bool, err error) {
 }
 
 // scanFrames looks for a frame at every block, so that corruption costs only the frames that it touches.
+// It sets f.end.
 func (f *file) scanFrames(report *Report, visit func(Entry) error) error {
 	in := vfs.SkipUnreadable(f, f.size)
 	r := bufio.NewReaderSize(io.NewSectionReader(in, firstFrame, f.size-firstFrame), int(min(f.size, maxFrameSize)))
@@ -104,6 +105,7 @@ func (f *file) scanFrames(report *Report, visit func(Entry) error) error {
 		}
 		pos += size
 	}
+	f.end = expected
 	return f.checkEnd(in, expected, report)
 }
 
