@@ -71,8 +71,12 @@ func (b *Broker) step() bool {
 	return true
 }
 
-// lostAfter is when a broker gives up a connection that brings no answer.
-const lostAfter = 2 * time.Second
+const (
+	// lostAfter is how long a broker takes to notice that a request's connection has failed.
+	lostAfter = 2 * time.Second
+	// responseTimeout is how long it waits on a working connection, as the controller's commandTimeout.
+	responseTimeout = 20 * time.Second
+)
 
 // ask carries a request to another broker, and the response back. Like Member.CallPeer, it passes a failed link.
 func (b *Broker) ask(to kafkaproto.NodeID, method uint16, body []byte, answered func([]byte, error)) {
@@ -95,10 +99,24 @@ func (b *Broker) ask(to kafkaproto.NodeID, method uint16, body []byte, answered 
 		}
 		return from.net.Carry(via, func() { _ = b.w.broker(via).net.Carry(to, do) }) // a lost request times out
 	}
+	linked := func() bool {
+		if relayed {
+			return b.w.net.Linked(b.node, via) && b.w.net.Linked(via, to)
+		}
+		return b.w.net.Linked(b.node, to)
+	}
+
+	sent := b.w.clock.Now()
+	handling := func() bool { return false } // the peer has the request, and the connection works
 	err := carry(b, to, func() {
 		other := b.w.broker(to)
-		theirs := other.boot
+		theirs, responded := other.boot, false
+		handling = func() bool { return !responded && other.running(theirs) && linked() }
 		other.serve(b.node, method, body, func(out []byte, err error) {
+			responded = true
+			if !told && b.w.clock.Now().Sub(sent) > lostAfter/2 {
+				late.Reset(lostAfter) // the response needs time to arrive
+			}
 			if other.running(theirs) {
 				_ = carry(other, b.node, func() { tell(out, err) }) // else the connection is given up
 			}
@@ -108,7 +126,13 @@ func (b *Broker) ask(to kafkaproto.NodeID, method uint16, body []byte, answered 
 		b.w.clock.AfterFunc(0, func() { tell(nil, err) })
 		return
 	}
-	late = b.w.clock.AfterFunc(lostAfter, func() { tell(nil, transport.ErrLost) })
+	late = b.w.clock.AfterFunc(lostAfter, func() {
+		if handling() && b.w.clock.Now().Sub(sent) < responseTimeout {
+			late.Reset(lostAfter)
+			return
+		}
+		tell(nil, transport.ErrLost)
+	})
 }
 
 // serve handles a request that ask has delivered.

@@ -111,6 +111,11 @@ func (n *Network) Join(id kafkaproto.NodeID, incarnation uint64, h Handler) *End
 // Cut loses everything that from sends to to, without a word: what is on its way too.
 func (n *Network) Cut(from, to kafkaproto.NodeID) { n.cut[[2]kafkaproto.NodeID{from, to}] = true }
 
+// Linked reports whether packets pass between two nodes in both directions.
+func (n *Network) Linked(a, b kafkaproto.NodeID) bool {
+	return !n.cut[[2]kafkaproto.NodeID{a, b}] && !n.cut[[2]kafkaproto.NodeID{b, a}]
+}
+
 // Break is Cut with a connection that notices: from hears PeerDown.
 func (n *Network) Break(from, to kafkaproto.NodeID) {
 	n.Cut(from, to)
