@@ -19,6 +19,7 @@ var identitySources = map[string][]string{
 		"cmd/sluice/internal/access/delegate/wire.go",   // decodes a forwarded caller
 		"cmd/sluice/internal/access/authz/jobs_wire.go", // decodes the author of another cluster's job
 		"cmd/sluice/internal/access/authz/indirect.go",  // the principals that ACLs name
+		"cmd/sluice/internal/access/uses/codec.go",      // decodes a recorded client
 		"controller/meta/author.go",                     // decodes a stored author
 	},
 	"NewAuthor":   {"controller/meta/author.go"},

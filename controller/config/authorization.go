@@ -30,6 +30,9 @@ const (
 	StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 )
 
+// ClientHistoryKey turns the record of which client does what on or off.
+const ClientHistoryKey = "sluice.client.history.enable"
+
 // LacksAuthorizerChoice reports whether AuthorizerKey is not set, not even to an empty value.
 func (s *Static) LacksAuthorizerChoice() bool {
 	_, set := s.values[AuthorizerKey]
@@ -47,6 +50,8 @@ type Authorization struct {
 	MaxStaleness time.Duration
 	// IgnoreAuthors is true if CheckAuthorsKey is false.
 	IgnoreAuthors bool
+	// ClientHistory is the value of ClientHistoryKey.
+	ClientHistory bool
 }
 
 // Authorization returns the settings of the authorizer and the audit log.
@@ -56,6 +61,7 @@ func (s *Static) Authorization() Authorization {
 		AllowIfNoACL: s.Get("allow.everyone.if.no.acl.found") == "true",
 		AuditFile:    s.Get("sluice.audit.log.file"),
 	}
+	a.ClientHistory = s.Get(ClientHistoryKey) == "true"
 	a.IgnoreAuthors = s.Get(CheckAuthorsKey) == "false"
 	a.AuditMaxBytes, _ = strconv.ParseInt(s.Get("sluice.audit.log.max.bytes"), 10, 64) // validated by NewStatic
 	staleness, _ := strconv.ParseInt(s.Get("sluice.security.max.staleness.ms"), 10, 32)

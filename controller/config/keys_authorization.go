@@ -44,6 +44,10 @@ var authorizationKeys = []Key{
 			"copy it for each mirrored topic, and for each group and transactional id of the source.",
 	},
 	{
+		Name: ClientHistoryKey, Type: Bool, Default: "true", Ours: true, Hidden: true,
+		Doc: "Record for 35 days which client uses which resource. If false, the broker deletes its record.",
+	},
+	{
 		Name: "sluice.audit.log.file", Type: String, Default: "", Ours: true, Hidden: true,
 		Doc: "The file that receives audit events as JSON lines. If empty, they go to the broker's log.",
 	},

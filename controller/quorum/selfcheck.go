@@ -234,3 +234,13 @@ func (s *selfCheck) fail(cause error, metadataOnly bool) {
 		r.core.fail(r.c.failed)
 	}
 }
+
+// PreviousRun returns the Incarnation of the start on this data directory before the present one, or 0 if that is unknown,
+// as on a single-node broker. Call it after Enrolled is closed.
+func (c *Controller) PreviousRun() uint64 {
+	if c.rep == nil || len(c.rep.self.atStart.Runs) < 2 {
+		return 0
+	}
+	runs := c.rep.self.atStart.Runs
+	return runs[len(runs)-2]
+}

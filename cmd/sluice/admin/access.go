@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/sso"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -78,6 +79,19 @@ func anonymous(remoteAddr, route string) audit.Actor {
 	return audit.Actor{Principal: authn.Anonymous, Addr: remote.Addr().Unmap().WithZone(""), Listener: "HTTP", Request: route}
 }
 
+// actorOf is the anonymous sender of a request, with what the client history needs.
+func actorOf(r *http.Request) audit.Actor {
+	a := anonymous(r.RemoteAddr, r.Pattern)
+	a.UserAgent = r.UserAgent()
+	a.Cleartext = r.TLS == nil
+	return a
+}
+
+// note adds an access of an HTTP caller to the client history.
+func note(b *api.Broker, actor audit.Actor, what uses.Access) {
+	b.Uses.Note(nil, new(uses.HTTPClient(actor)), what, 0)
+}
+
 // effective returns a principal as ACLs see it at the cluster's feature level.
 func effective(b *api.Broker, p acl.Principal) acl.Principal {
 	if p.Groups().IsZero() {
@@ -109,7 +123,7 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 	case src == nil:
 		return nil, rejectf(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "this broker is not serving: try another broker")
 	}
-	c := &caller{broker: src.Broker, actor: anonymous(r.RemoteAddr, r.Pattern)}
+	c := &caller{broker: src.Broker, actor: actorOf(r)}
 	switch id, rejected := s.authenticate(r, c.broker); {
 	case rejected != nil:
 		return nil, rejected
@@ -131,6 +145,7 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 	if err := c.broker.Exclude(c.actor.Principal); err != nil {
 		return nil, rejectf(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "%v", err)
 	}
+	note(c.broker, c.actor, uses.Access{})
 	memory.HoldFrom(r.Context()).SetOwner(memory.OwnerOf(c.actor.Principal.String(), c.actor.Addr))
 	return c, nil
 }
@@ -154,7 +169,9 @@ func (s *Server) acceptsBearer() bool {
 // require returns the error code denied unless the caller may perform all the operations.
 func (c *caller) require(denied *kerr.Error, resource acl.Resource, ops ...acl.Operation) error {
 	for _, op := range ops {
-		if !c.broker.Authorizer.Allow(c.actor, op, resource) {
+		allowed := c.broker.Authorizer.Allow(c.actor, op, resource)
+		note(c.broker, c.actor, uses.Access{Operation: op, Resource: resource, Denied: !allowed})
+		if !allowed {
 			return kafkaproto.Faultf(denied, "%s lacks the %s permission on this %s", c.actor.Principal, op, resource.Type)
 		}
 	}
@@ -185,7 +202,11 @@ func (c *caller) find(ctx context.Context, q ask.Query) (*ask.Answer, error) {
 	if err := c.require(kerr.TopicAuthorizationFailed, acl.Topic(name), acl.Read); err != nil {
 		return nil, err
 	}
-	return c.broker.FindWithinQuota(ctx, c.actor.Principal.String(), q)
+	answer, err := c.broker.FindWithinQuota(ctx, c.actor.Principal.String(), q)
+	if t := c.broker.Controller.Image().Topic(name); t != nil {
+		c.broker.Uses.Note(nil, new(uses.HTTPClient(c.actor)), uses.Read(t.Name, t.ID), int64(answer.Bytes()))
+	}
+	return answer, err
 }
 
 // forOperators requires Alter on the cluster, if the broker has authentication or ACLs.

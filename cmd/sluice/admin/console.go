@@ -126,7 +126,7 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 	if u.Principal != authn.Anonymous && h.s.lacksCertificate(r, src.Broker) { // A session does not replace the certificate.
 		return nil, service.Errorf(service.Denied, certificateRequired)
 	}
-	actor := anonymous(r.RemoteAddr, r.Pattern)
+	actor := actorOf(r)
 	actor.Principal = u.Principal
 	if err := src.Broker.Authorizer.Admit(actor); err != nil {
 		return nil, service.Errorf(service.Denied, "%w", err)
@@ -134,7 +134,10 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 	if err := src.Broker.Exclude(effective(src.Broker, u.Principal)); err != nil {
 		return nil, service.Errorf(service.Unavailable, "%w", err)
 	}
-	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: actor.Addr, Expires: u.Expires, Memory: memory.HoldFrom(r.Context())})
+	return src.Connect(delegate.Caller{
+		Principal: u.Principal, Addr: actor.Addr, Expires: u.Expires, Memory: memory.HoldFrom(r.Context()),
+		UserAgent: actor.UserAgent, Cleartext: actor.Cleartext,
+	})
 }
 
 // MayDescribe implements console.Host.

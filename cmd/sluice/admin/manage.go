@@ -109,7 +109,10 @@ func (s *Server) actAs(r *http.Request, c *caller, slots *memory.Share, run func
 	}
 	hold := memory.HoldFrom(ctx)
 	attempt := func(ctx context.Context) error {
-		client, err := src.Connect(delegate.Caller{Principal: c.actor.Principal, Addr: c.actor.Addr, Expires: c.expires, Memory: hold})
+		client, err := src.Connect(delegate.Caller{
+			Principal: c.actor.Principal, Addr: c.actor.Addr, Expires: c.expires, Memory: hold,
+			UserAgent: c.actor.UserAgent, Cleartext: c.actor.Cleartext,
+		})
 		if err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 
 // Registry implements console.Host.
 func (h consoleHost) Registry(r *http.Request, u console.User) (*schemas.Registry, error) {
-	actor, src := anonymous(r.RemoteAddr, r.Pattern), h.s.source.Load()
+	actor, src := actorOf(r), h.s.source.Load()
 	if src == nil {
 		return nil, errNotServing
 	}

@@ -59,7 +59,7 @@ func (b *Broker) produce(r *Request) {
 		rt := &op.resp.Topics[i]
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		rt.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
-		topic, err := r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13)
+		topic, err := r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13, recordBytes(t))
 		if topic != nil {
 			topic.Stats.ProduceRequests.Add(1)
 		}
@@ -78,7 +78,7 @@ func (b *Broker) produce(r *Request) {
 			}
 			if turn.waited { // The topic may have been closed or changed meanwhile.
 				now = b.nowMs()
-				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13)
+				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13, 0)
 			}
 			if err != nil {
 				turn.end(0)

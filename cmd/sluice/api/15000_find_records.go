@@ -28,6 +28,7 @@ func (b *Broker) findRecords(r *Request) {
 func (b *Broker) lookUp(ctx context.Context, r *Request) *records.Response {
 	req, started := r.Body.(*records.Request), b.Clock.Steady()
 	answer, err := b.findAs(ctx, r.actor, req.Query, millis(req.TimeoutMillis))
+	r.noteLookup(req.Query, answer, err)
 	if r.metering != nil {
 		r.chargeTime(started)
 	}

@@ -19,7 +19,8 @@ const (
 // v2 fenced brokers: those that are registered and away. ACL: Describe Cluster.
 func (b *Broker) describeCluster(r *Request) {
 	req := r.Body.(*kmsg.DescribeClusterRequest)
-	if b.serveReport(r, &req.UnknownTags) || b.serveTraffic(r, &req.UnknownTags) || b.serveSelf(r, &req.UnknownTags) {
+	if b.serveReport(r, &req.UnknownTags) || b.serveTraffic(r, &req.UnknownTags) || b.serveSelf(r, &req.UnknownTags) ||
+		b.serveUses(r, &req.UnknownTags) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeClusterResponse()

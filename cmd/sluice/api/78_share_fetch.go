@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api/internal/referral"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -41,6 +42,7 @@ func (b *Broker) respondToShareFetch(r *Request, req *kmsg.ShareFetchRequest, re
 		b.Stats.All.BytesOut.Add(int64(n))
 		if t, err := b.topic("", id, true); err == nil {
 			t.Stats.BytesOut.Add(int64(n))
+			r.noteRecords(acl.Read, t, n)
 		}
 	}
 	r.noteRejection(resp)

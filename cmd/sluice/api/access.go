@@ -6,6 +6,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -31,11 +32,20 @@ func (r *Request) actor() audit.Actor {
 	return a
 }
 
-// allow reports whether the client may perform an operation, and audits a denial.
+// allow reports whether the client may perform an operation, audits a denial, and adds both to the client history.
 func (r *Request) allow(op acl.Operation, resource acl.Resource) bool {
 	if r.owner != nil {
 		return r.permits(op, resource)
 	}
+
+	allowed := r.decide(op, resource)
+	if !allowed || resource.Type != acl.TypeTopic || !r.carriesRecords() { // Otherwise authorizedTopic notes more.
+		r.note(uses.Access{Operation: op, Resource: resource, Denied: !allowed}, 0)
+	}
+	return allowed
+}
+
+func (r *Request) decide(op acl.Operation, resource acl.Resource) bool {
 	if r.broker.Authorizer != nil && !r.broker.Authorizer.Allow(r.actor(), op, resource) {
 		return false
 	}
@@ -46,7 +56,7 @@ func (r *Request) allow(op acl.Operation, resource acl.Resource) bool {
 	return veto == nil
 }
 
-// permits is allow without the audit event. It is for resources that the client did not name.
+// permits is allow without the audit event and the history. It is for resources that the client did not name.
 func (r *Request) permits(op acl.Operation, resource acl.Resource) bool {
 	return (r.broker.Authorizer == nil || r.broker.Authorizer.Permits(r.actor(), op, resource)) && r.veto(op, resource) == nil
 }

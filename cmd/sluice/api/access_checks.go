@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
@@ -54,13 +55,19 @@ func (r *Request) checkTopic(op acl.Operation, name string, id kafkaproto.TopicI
 }
 
 // authorizedTopic looks up a topic for an operation. A denial by name does not reveal whether the topic exists.
-func (r *Request) authorizedTopic(op acl.Operation, name string, id kafkaproto.TopicID, byID bool) (*Topic, error) {
+// The client history gets the bytes of the records that the request has for the topic.
+func (r *Request) authorizedTopic(op acl.Operation, name string, id kafkaproto.TopicID, byID bool, bytes int) (*Topic, error) {
 	if r.broker.Authorizer != nil {
 		if err := r.checkTopic(op, name, id, byID); err != nil {
 			return nil, err
 		}
 	}
 	t, err := r.broker.topic(name, id, byID)
+	if err == nil {
+		r.noteRecords(op, t, bytes)
+	} else if !byID {
+		r.note(uses.Access{Operation: op, Resource: acl.Topic(name)}, 0)
+	}
 	if err == nil && op == acl.Read && t.views != nil {
 		if err := r.checkView(op, t.ID); err != nil {
 			return nil, err
@@ -72,6 +79,7 @@ func (r *Request) authorizedTopic(op acl.Operation, name string, id kafkaproto.T
 // checkCreate authorizes the creation of a topic.
 func (r *Request) checkCreate(topic string) error {
 	if r.permits(acl.Create, acl.Cluster()) {
+		r.noteInstead(acl.Create, acl.Create, acl.Topic(topic))
 		return nil
 	}
 	return r.check(acl.Create, acl.Topic(topic))
@@ -97,7 +105,7 @@ func (op *fetchOp) authorizedTopic(part *fetchPart) (*Topic, error) {
 	byID := op.r.Version >= 13
 	switch {
 	case !op.asBroker():
-		return op.r.authorizedTopic(acl.Read, part.topic, part.id, byID)
+		return op.r.authorizedTopic(acl.Read, part.topic, part.id, byID, 0)
 	case op.r.allow(acl.ClusterAction, acl.Cluster()):
 		return op.b.topic(part.topic, part.id, byID)
 	}

@@ -16,7 +16,7 @@ func memberRule[Q kmsg.Request](groupOf func(Q) string) accessRule {
 	check := typed(func(r *Request, req Q) kmsg.Response { return r.rejection(r.check(acl.Read, acl.Group(groupOf(req)))) })
 	return func(r *Request) kmsg.Response {
 		resp := check(r)
-		if resp == nil {
+		if resp == nil && !r.observing {
 			r.hooks.recheck = check
 		}
 		return resp
@@ -107,17 +107,17 @@ func (r *Request) topicFilter() func(topic string) bool {
 	return func(topic string) bool { return authorizer.Permits(actor, acl.Describe, acl.Topic(topic)) }
 }
 
-// shareCheck returns the check that precedes every acquisition and acknowledgement, or nil if there is no authorizer.
+// shareCheck returns the check that precedes every acquisition and acknowledgement. It may be nil.
 // It includes the group, whose permission may be revoked while a ShareFetch is parked.
 func (r *Request) shareCheck(group *string) func(kafkaproto.TopicID) error {
 	if r.broker.Authorizer == nil {
-		return nil
+		return r.shareObserver()
 	}
 	return func(topic kafkaproto.TopicID) error {
 		if !r.allow(acl.Read, acl.Group(unnull(group))) {
 			return kerr.TopicAuthorizationFailed // clients accept no group error for a partition
 		}
-		_, err := r.authorizedTopic(acl.Read, "", topic, true)
+		_, err := r.authorizedTopic(acl.Read, "", topic, true, 0)
 		return err
 	}
 }

@@ -55,6 +55,10 @@ func (r *Request) maskOffsets(g *kmsg.OffsetFetchResponseGroup, all bool) {
 		if known, err := r.broker.topic(t.Topic, t.TopicID, byID); all && (err != nil || r.hides(known.Name)) {
 			continue
 		}
+		if all { // The client has not named the topic.
+			g.Topics = append(g.Topics, t)
+			continue
+		}
 		if err := r.checkTopic(acl.Describe, t.Topic, t.TopicID, byID); err != nil {
 			for _, p := range takeAll(&t.Partitions) {
 				rp := appendNew(&t.Partitions)
@@ -125,7 +129,10 @@ func describeShareOffsetsRule(r *Request, req *kmsg.DescribeShareGroupOffsetsReq
 // maskShareOffsets is maskOffsets for a share group.
 func (r *Request) maskShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup, all bool) {
 	for _, t := range takeAll(&g.Topics) {
-		if all && r.hides(t.Topic) {
+		if all {
+			if !r.hides(t.Topic) {
+				g.Topics = append(g.Topics, t)
+			}
 			continue
 		}
 		if err := r.check(acl.Describe, acl.Topic(t.Topic)); err != nil {

@@ -119,8 +119,10 @@ func (b *Broker) authorize(r *Request) bool {
 		return false
 	}
 	if b.Authorizer == nil && (b.Peers == nil || !b.authorizers().Lacking()) {
+		r.observe()
 		return true
 	}
+	r.notePresence()
 	rule := accessRules[kmsg.Key(r.Key)]
 	if rule == nil {
 		b.Audit.Denied(r.actor(), "", "", "the API has no authorization rule")
@@ -204,6 +206,7 @@ func amend[R kmsg.Response](r *Request, change func(R)) {
 type responseHooks struct {
 	recheck    accessRule // may replace the response with a denial
 	amendments []func(kmsg.Response)
+	observers  []func(kmsg.Response) // run after the response is encoded, so they cannot change it
 }
 
 func (r *Request) applyHooks(resp kmsg.Response) kmsg.Response {
@@ -219,6 +222,13 @@ func (r *Request) applyHooks(resp kmsg.Response) kmsg.Response {
 // withhold removes the elements that fail check from a list in the request, and later calls report to add each to the
 // response. If that empties the list it returns an empty response, so that the rule can skip the handler.
 func withhold[T any, R kmsg.Response](r *Request, list *[]T, check func(T) error, report func(R, T, error)) kmsg.Response {
+	if r.observing {
+		for _, element := range *list {
+			_ = check(element) // It only feeds the client history.
+		}
+		return nil
+	}
+
 	var withheld []T
 	var errs []error
 	*list = slices.DeleteFunc(*list, func(element T) bool {

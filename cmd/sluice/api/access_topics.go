@@ -34,6 +34,13 @@ func metadataRule(r *Request, req *kmsg.MetadataRequest) kmsg.Response {
 	if malformedTopics(r, req) {
 		return nil // the handler's error only echoes the request
 	}
+	if r.observing {
+		for _, t := range req.Topics {
+			_ = r.checkTopic(acl.Describe, unnull(t.Topic), t.TopicID, t.TopicID != [16]byte{}) // It only feeds the client history.
+		}
+		return nil
+	}
+
 	all := len(req.Topics) == 0
 	byID := slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} })
 	uncreatable := make(map[string]bool)
@@ -110,6 +117,7 @@ func createTopicsRule(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 
 func deleteTopicsRule(r *Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
 	if r.permits(acl.Delete, acl.Cluster()) {
+		r.noteDeletions(req)
 		return nil
 	}
 	img := r.broker.Controller.Image()
@@ -157,6 +165,9 @@ func deleteRecordsRule(r *Request, req *kmsg.DeleteRecordsRequest) kmsg.Response
 
 func offsetForLeaderEpochRule(r *Request, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	if r.permits(acl.ClusterAction, acl.Cluster()) {
+		for _, t := range req.Topics {
+			r.noteInstead(acl.ClusterAction, acl.Describe, acl.Topic(t.Topic))
+		}
 		return nil
 	}
 	type topic = kmsg.OffsetForLeaderEpochRequestTopic

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
@@ -36,6 +37,8 @@ func initProducerIDRule(r *Request) kmsg.Response {
 			req.TransactionTimeoutMillis == coordinator.NoTimeout && r.broker.Config.Broker().Txn.TwoPhase)
 	case !r.broker.Authorizer.PermitsAny(r.actor(), acl.Write, acl.TypeTopic):
 		err = r.check(acl.IdempotentWrite, acl.Cluster())
+	default:
+		r.note(uses.Access{Operation: acl.IdempotentWrite, Resource: acl.Cluster()}, 0)
 	}
 	if err == nil {
 		return nil
@@ -103,7 +106,11 @@ func txnOffsetCommitRule(r *Request, req *kmsg.TxnOffsetCommitRequest) kmsg.Resp
 }
 
 func writeTxnMarkersRule(r *Request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
-	if r.permits(acl.ClusterAction, acl.Cluster()) || r.allow(acl.Alter, acl.Cluster()) {
+	if r.permits(acl.ClusterAction, acl.Cluster()) {
+		r.noteInstead(acl.ClusterAction, acl.Alter, acl.Cluster())
+		return nil
+	}
+	if r.allow(acl.Alter, acl.Cluster()) {
 		return nil
 	}
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()

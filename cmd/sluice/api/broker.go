@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/throttle"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
@@ -58,6 +59,7 @@ type Broker struct {
 	Authorizer *authz.Authorizer // nil if ACLs are not enforced
 	Lease      *authz.Lease      // nil unless sluice.security.max.staleness.ms is set in a cluster
 	Audit      *audit.Log        // may be nil
+	Uses       *uses.Recorder    // nil without a client history
 
 	// Authn verifies credentials. If it is nil, SASL listeners reject every login.
 	Authn *authn.Service
@@ -119,6 +121,7 @@ func (b *Broker) Start() {
 func (b *Broker) Opened(c *server.Conn) {
 	info := &ClientInfo{}
 	info.activity.referral.state.OpenedIsolated = b.isolated()
+	info.history.open(c)
 	c.SetUser(info)
 	b.conns.Store(info, nil)
 	b.openLogin(c, &info.login)

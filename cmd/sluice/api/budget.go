@@ -46,7 +46,7 @@ func (b *Broker) slotsFor(body kmsg.Request) *memory.Share {
 		*kmsg.DescribeTransactionsRequest, *kmsg.DescribeProducersRequest, *kmsg.DescribeLogDirsRequest:
 		return l.waiting
 	case *kmsg.DescribeClusterRequest:
-		if asksForHealth(req) || ext.Traffic.Has(&req.UnknownTags) {
+		if asksForHealth(req) || ext.Traffic.Has(&req.UnknownTags) || ext.Uses.Has(&req.UnknownTags) {
 			return l.waiting
 		}
 	case *kmsg.OffsetFetchRequest:

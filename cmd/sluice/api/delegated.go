@@ -2,6 +2,7 @@ package api
 
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -11,6 +12,8 @@ import (
 // delegatedConn is an in-process connection that acts for a caller whom an HTTP listener has authenticated.
 type delegatedConn interface {
 	Identity() authn.Identity
+	// Client describes the caller for the client history.
+	Client() uses.Client
 	// Endpoint returns the address by which the connection's client reaches a broker.
 	Endpoint(kafkaproto.NodeID) meta.Endpoint
 	// IdleProducer returns a producer id that the caller has used before, with an unused epoch.

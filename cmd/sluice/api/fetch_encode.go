@@ -51,6 +51,7 @@ func (op *fetchOp) respond(results []fetchResult) {
 	binary.BigEndian.PutUint32(e.buf[throttleAt:], uint32(r.throttle(len(e.buf)+e.fileSize)))
 	pooled.B = e.buf
 	op.b.Stats.fetched(results)
+	r.noteFetched(results)
 	if op.crossRack != nil {
 		op.crossRack.Add(int64(len(e.buf) + e.fileSize))
 	}

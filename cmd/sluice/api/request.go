@@ -32,6 +32,7 @@ type Request struct {
 	metering    *metering    // nil without quotas
 	owner       *audit.Actor // set, without a connection, for a change that a mirror makes
 	flexible    bool
+	observing   bool  // its rule is running only for the client history; see observe
 	tagged      bool  // the body has tagged fields, which point into the frame
 	loggingIn   bool  // when it arrived; the reader may begin another login before a postponed request starts
 	countsBytes bool  // see countBytes
@@ -53,6 +54,7 @@ type ClientInfo struct {
 
 	login     login
 	activity  activity
+	history   connHistory
 	postponed postponedBatches
 	sent      sentRanges
 	order     requestOrder
@@ -131,6 +133,9 @@ func (r *Request) Respond(resp kmsg.Response) {
 	buf.B = r.appendResponseHeader(buf.B[:0])
 	buf.B = slices.Grow(buf.B, likelySize(resp))
 	buf.B = resp.AppendTo(buf.B)
+	for _, observe := range r.hooks.observers {
+		observe(resp)
+	}
 	if buf.B == nil {
 		r.broker.refuse(r, "the response has a string of more than 32,767 bytes")
 		return

@@ -155,6 +155,7 @@ func (b *Broker) Start() error {
 		b.API.Scheduler = b.o.Simulation.Scheduler
 	}
 	b.API.Quotas = b.newQuotaMeter()
+	b.API.Uses = b.openClientHistory()
 	if b.peers != nil {
 		b.API.Lease = authz.NewLease(b.o.Config.Static().Authorization(), b.o.Clock, b.o.Logger, b.lease.last)
 	}
@@ -265,6 +266,10 @@ func (b *Broker) Close() error {
 		if err := stop(); err != nil {
 			errs = append(errs, fmt.Errorf("close %s: %w", name, err))
 		}
+	}
+	if b.API != nil {
+		b.closing.Store(new("the client history"))
+		b.API.Uses.Close()
 	}
 	if b.peers != nil { // a replicated controller uses the engine
 		closePart("the metadata", b.peers.close)

@@ -22,7 +22,7 @@ func (b *Broker) startFeatures(phase host.Phase) {
 		Gate: b.Gate, Store: b.Store, Engine: b.Engine, Controller: b.Controller, Peers: b.Peers, Unopened: b.partitions.retry.status,
 		PIDs: b.API.PIDs, Groups: b.API.Groups, Shares: b.API.Shares, EnsureTopic: b.EnsureInternalTopic,
 		Authorizer: b.API.Authorizer, Audit: b.o.Audit, AuthorizeGroupChange: b.API.AuthorizeGroupChange, FS: b.o.FS, Dir: b.o.Dir,
-		Jobs: b.Store.Jobs(), Connections: b.o.Connections, Ledgers: ledgers, CountMirrored: b.API.CountMirrored,
+		Jobs: b.Store.Jobs(), Connections: b.o.Connections, Ledgers: ledgers, CountMirrored: b.API.CountMirrored, Uses: b.API.Uses,
 	}, phase, features.All...)
 }
 

@@ -58,7 +58,7 @@ func (d *declarations) load(o *Options) error {
 		return nil
 	}
 	d.required = static.Get(manifest.FileKey) != ""
-	d.caller = delegate.Caller{Principal: authn.Anonymous, Addr: netip.AddrFrom4([4]byte{127, 0, 0, 1})}
+	d.caller = delegate.Caller{Principal: authn.Anonymous, Addr: netip.AddrFrom4([4]byte{127, 0, 0, 1}), Internal: true}
 	if a := static.Authorization(); a.Enabled && len(a.SuperUsers) > 0 {
 		d.caller.Principal = acl.NewPrincipal(a.SuperUsers[0])
 	}

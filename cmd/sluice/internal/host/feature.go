@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -42,6 +43,7 @@ type Env struct {
 	PIDs       *pid.Allocator
 	Authorizer *authz.Authorizer // nil allows everything
 	Audit      *audit.Log        // may be nil
+	Uses       *uses.Recorder    // may be nil
 	// Unopened returns the local replicas that failed to open, which the caller must not modify, and the last error.
 	Unopened func() ([]engine.Spec, error)
 	// EnsureTopic creates the topic of a coordinator unless it exists.

@@ -20,6 +20,8 @@ type Actor struct {
 	Scram     bool          // it logged in with the password of a SCRAM user, who may have been deleted since
 	Requester acl.Principal // of its delegation token, if that is another user
 	Renewers  string        // of its delegation token, as in authn.Identity
+	UserAgent string        // of an HTTP request
+	Cleartext bool          // an HTTP request came without TLS
 }
 
 // Login is the Request of an actor whose credentials are valid, and who is about to be logged in.
@@ -53,6 +55,7 @@ type event struct {
 // detach truncates and copies the texts, which may point into a request's buffer.
 func (e *event) detach() {
 	e.principal, e.Principal = e.Principal.String(), acl.Principal{}
+	e.UserAgent = "" // Events do not have it, so it must not keep them from merging.
 	for _, text := range []*string{&e.principal, &e.ClientID, &e.Request, &e.mechanism, &e.resource, &e.detail, &e.failure} {
 		if len(*text) > maxFieldBytes {
 			*text = (*text)[:maxFieldBytes] + "..."

@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
@@ -30,6 +32,11 @@ type Caller struct {
 	Principal acl.Principal
 	Addr      netip.Addr
 	Expires   time.Time // of the credentials; zero means never
+	// UserAgent and Cleartext are as in audit.Actor. They are not forwarded to other brokers.
+	UserAgent string
+	Cleartext bool
+	// Internal is true for the broker's own work, which the client history omits.
+	Internal bool
 	// Memory, if set, is charged for the responses that the client reads.
 	Memory *memory.Hold
 }
@@ -54,7 +61,11 @@ func (g *Gateway) Connect(caller Caller) (*service.Client, error) {
 			return nil, service.Codef(service.Unavailable, kerr.UnsupportedVersion, "%s", *kafkaproto.Message(err))
 		}
 	}
-	client, err := service.Open(kgo.SeedBrokers(hostPort(g.endpoints()[g.Broker.NodeID])), kgo.ClientID("sluice-http"),
+	id := uses.HTTPClientID
+	if caller.Internal {
+		id = uses.InternalClientID
+	}
+	client, err := service.Open(kgo.SeedBrokers(hostPort(g.endpoints()[g.Broker.NodeID])), kgo.ClientID(id),
 		kgo.DisableClientMetrics(), kgo.DisableFetchSessions(), kgo.MetadataMinAge(250*time.Millisecond),
 		kgo.Dialer(func(_ context.Context, _, address string) (net.Conn, error) { return g.dial(caller, address) }))
 	if err != nil {
@@ -127,6 +138,10 @@ func (c *serverConn) RemoteAddr() net.Addr {
 
 func (c *serverConn) Identity() authn.Identity {
 	return authn.Identity{Principal: c.caller.Principal, Expires: c.caller.Expires}
+}
+
+func (c *serverConn) Client() uses.Client {
+	return uses.HTTPClient(audit.Actor{Addr: c.caller.Addr, UserAgent: c.caller.UserAgent, Cleartext: c.caller.Cleartext})
 }
 
 func (c *serverConn) IdleProducer() (coord.Producer, bool) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
@@ -20,7 +21,9 @@ func (c *call) resourceOf(op acl.Operation, subject string) acl.Resource {
 
 func (c *call) require(op acl.Operation, subject string) error {
 	o, resource := &c.registry.o, c.resourceOf(op, subject)
-	if !o.Authorizer.Allow(c.actor, op, resource) {
+	allowed := o.Authorizer.Allow(c.actor, op, resource)
+	c.note(uses.Access{Operation: op, Resource: resource, Denied: !allowed})
+	if !allowed {
 		return rules.Errorf(rules.Forbidden, "%s lacks the %s permission on %s.", c.actor.Principal, op, resource)
 	}
 	if o.Static == nil {
@@ -31,6 +34,29 @@ func (c *call) require(op acl.Operation, subject string) error {
 		return rules.Errorf(rules.Forbidden, "The request is rejected: %v.", veto)
 	}
 	return nil
+}
+
+func (c *call) note(what uses.Access) {
+	c.registry.o.Uses.Note(nil, new(uses.HTTPClient(c.actor)), what, 0)
+}
+
+// noteReadByID adds the subject through which the caller reads a definition to the client history. That is the subject that
+// the request names, or the only one that has the definition. Of several, none is noted, because any would be a guess.
+func (c *call) noteReadByID(d *meta.Schema) {
+	named := rules.Qualify(d.Context, c.query.Get("subject"))
+	subject, several := "", false
+	for v := range c.Schemas.Uses(d) {
+		if v.Subject == named {
+			subject, several = named, false
+			break
+		}
+		several = several || (subject != "" && subject != v.Subject)
+		subject = v.Subject
+	}
+
+	if subject != "" && !several && c.mayDescribe(subject) {
+		c.note(uses.Access{Operation: acl.Describe, Resource: c.resourceOf(acl.Describe, subject)})
+	}
 }
 
 func (c *call) mayDescribe(subject string) bool {

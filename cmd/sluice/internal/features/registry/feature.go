@@ -39,7 +39,7 @@ func start(env *host.Env) host.Part {
 	schemas := catalog.New(env.Controller.Image, env.Controller.Refresh)
 	p := &Part{env: env, Catalog: schemas, API: New(Options{
 		Image: env.Controller.Image, Submit: env.Controller.SubmitFor, Catalog: schemas, Authorizer: env.Authorizer, Audit: env.Audit,
-		Static: env.Config.Static(), Node: env.Controller.NodeID(), Isolated: env.Peers.Isolated,
+		Static: env.Config.Static(), Node: env.Controller.NodeID(), Isolated: env.Peers.Isolated, Uses: env.Uses,
 		Following: func(img *meta.Image) string { return changelog.Following(img, env.Config) },
 		ReadOnly:  env.Config.Static().Get("sluice.http.read.only") == "true",
 		UserLimit: env.Config.Layers().BrokerNumber("sluice.schema.registry.user.max.bytes"),

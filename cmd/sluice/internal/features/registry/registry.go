@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/config"
@@ -46,6 +47,7 @@ type Options struct {
 	Following  func(*meta.Image) string
 	Authorizer *authz.Authorizer // nil allows everything
 	Audit      *audit.Log        // may be nil
+	Uses       *uses.Recorder    // may be nil
 	// Static, if set, and Node let the authorizers of other nodes forbid administrative requests.
 	Static *config.Static
 	Node   kafkaproto.NodeID

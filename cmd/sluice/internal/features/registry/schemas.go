@@ -82,6 +82,7 @@ func (c *call) definition() (*meta.Schema, error) {
 		return nil, errNoSchema(name)
 	}
 	if i := slices.IndexFunc(found, c.mayRead); i >= 0 {
+		c.noteReadByID(found[i])
 		return found[i], nil
 	}
 	c.registry.o.Audit.Denied(c.actor, acl.Describe.String(), "Schema:"+name, "no ACL allows a subject that has the schema")

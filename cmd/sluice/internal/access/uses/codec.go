@@ -1,0 +1,116 @@
+package uses
+
+import (
+	"encoding/json"
+	"errors"
+	"net/netip"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// The file and the response share one encoding, in Kafka's primitive types: a head in JSON as COMPACT_BYTES, and then the
+// rows. A row begins with a BOOLEAN that says whether its client follows, or is that of the previous row. Texts are
+// COMPACT_STRING, because JSON would change a name that is not UTF-8.
+
+var errMalformed = errors.New("malformed client history")
+
+// Encode returns the report as it is sent.
+func (r Report) Encode() []byte { return encode(r, r.Rows) }
+
+// DecodeReport is the inverse of Report.Encode.
+func DecodeReport(data []byte) (Report, error) {
+	report, rows, err := decode[Report](data)
+	report.Rows = rows
+	return report, err
+}
+
+func encode[H Report | saved](head H, rows []Row) []byte {
+	text, _ := json.Marshal(head) // Neither type can fail.
+	out := kbin.AppendCompactBytes(nil, text)
+	for i := range rows {
+		row := &rows[i]
+		first := i == 0 || row.Client != rows[i-1].Client
+		out = kbin.AppendBool(out, first)
+		if first {
+			out = appendClient(out, &row.Client)
+		}
+
+		out = append(out, byte(row.Operation), byte(row.OrCluster), byte(row.Resource.Type))
+		out = kbin.AppendCompactBytes(out, []byte(row.Resource.Name))
+		for _, flag := range [...]bool{row.Denied, row.Unnamed, row.Records()} {
+			out = kbin.AppendBool(out, flag)
+		}
+		if row.Records() {
+			out = kbin.AppendUuid(out, row.TopicID)
+		}
+		for _, n := range [...]int64{row.FirstMs, row.LastMs, row.IdleMs, row.Bytes, row.BytesPerSec} {
+			out = kbin.AppendVarlong(out, n)
+		}
+	}
+	return out
+}
+
+func appendClient(out []byte, c *Client) []byte {
+	p := c.Principal
+	groups, _ := p.Groups().MarshalJSON() // Encoding strings cannot fail.
+	texts := [...]string{p.String(), string(groups), string(p.Aliases()), c.ClientID, c.Software, c.Version, string(c.Host.AsSlice()), c.Listener}
+	for _, text := range texts {
+		out = kbin.AppendCompactBytes(out, []byte(text))
+	}
+	for _, flag := range [...]bool{c.Anonymous, c.Cleartext, c.Merged} {
+		out = kbin.AppendBool(out, flag)
+	}
+	return out
+}
+
+func decode[H Report | saved](data []byte) (head H, rows []Row, err error) {
+	in := kbin.Reader{Src: data}
+	if err := json.Unmarshal(in.CompactBytes(), &head); err != nil {
+		return head, nil, errors.Join(errMalformed, err)
+	}
+
+	var who Client
+	for len(in.Src) > 0 {
+		if in.Bool() {
+			who, err = readClient(&in)
+		}
+		row := Row{Client: who, Access: readAccess(&in)}
+		row.Totals = Totals{FirstMs: in.Varlong(), LastMs: in.Varlong(), IdleMs: in.Varlong(), Bytes: in.Varlong(), BytesPerSec: in.Varlong()}
+		if err != nil || !in.Ok() || who.Listener == "" || row.IdleMs < 0 {
+			return head, nil, errMalformed
+		}
+		rows = append(rows, row)
+	}
+	return head, rows, nil
+}
+
+func readClient(in *kbin.Reader) (c Client, err error) {
+	var groups acl.Groups
+	name := in.CompactString()
+	err = groups.UnmarshalJSON(in.CompactBytes())
+	c.Principal = acl.NewPrincipal(name).WithGroups(groups).WithAliases(acl.Aliases(in.CompactString()))
+	c.ClientID = in.CompactString()
+	c.Software = in.CompactString()
+	c.Version = in.CompactString()
+	c.Host, _ = netip.AddrFromSlice(in.CompactBytes()) // A merged row has none.
+	c.Listener = in.CompactString()
+	c.Anonymous = in.Bool()
+	c.Cleartext = in.Bool()
+	c.Merged = in.Bool()
+	return c, err
+}
+
+func readAccess(in *kbin.Reader) Access {
+	a := Access{
+		Operation: acl.Operation(in.Int8()), OrCluster: acl.Operation(in.Int8()),
+		Resource: acl.Resource{Type: acl.ResourceType(in.Int8()), Name: in.CompactString()},
+		Denied:   in.Bool(), Unnamed: in.Bool(),
+	}
+	if in.Bool() {
+		a.TopicID = kafkaproto.TopicID(in.Uuid())
+	}
+	return a
+}
