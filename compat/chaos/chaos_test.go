@@ -105,7 +105,7 @@ func (w *world) round() silence {
 	time.Sleep(w.upTo(3*time.Second) - 100*time.Millisecond)
 	began, at := w.load.Moment(), time.Now()
 	w.watch.begin(at)
-	f := pick(w.rng).do(w)
+	f := w.nextFault()
 	w.say("%s", f.what)
 	var longest silence
 	if f.goesOn {

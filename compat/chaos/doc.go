@@ -16,6 +16,8 @@
 // TestThree tiers all its topics to a directory, which one fault makes unavailable. It checks the history once the records
 // have left the disks, and again on a new cluster that is restored from that directory.
 //
+// TestLongRun spares one broker every restart for two hours, and requires that what it holds levels off.
+//
 // A network of the kernel lies between the brokers, each in a namespace of its own; where that is not
 // allowed they reach each other through proxies of the test's. Either loses what one end sends to another,
 // one way or both, and tells nobody.

@@ -45,6 +45,11 @@ type world struct {
 
 	controllers int        // how many of the first places have dedicated controllers
 	store       *rig.Store // nil without object storage
+
+	steady     int      // the place of a broker that is never restarted, or 0
+	steadyHTTP string   // its HTTP listener
+	spared     int      // a place that some does not choose for the present fault, or 0
+	settings   []string // of all brokers, above the usual ones
 }
 
 const (
@@ -63,6 +68,10 @@ func newWorld(t *testing.T, n int, seed uint64, load history.Options) *world {
 type layout struct {
 	controllers, brokers int
 	tiered               bool // all topics are in object storage
+
+	steady     int // as in world
+	steadyHTTP string
+	settings   []string
 }
 
 // newWorldWith is newWorld for any layout.
@@ -71,6 +80,7 @@ func newWorldWith(t *testing.T, l layout, seed uint64, load history.Options) *wo
 	n := l.controllers + l.brokers
 	w := &world{controllers: l.controllers, t: t, rng: rand.New(rand.NewPCG(seed, uint64(n))), brokers: make([]*cluster.Broker, n+2),
 		reached: make([]atomic.Pointer[cluster.Broker], n+2), numbers: make([]int32, n+2), dirs: make([]string, n+2),
+		steady: l.steady, steadyHTTP: l.steadyHTTP, settings: l.settings,
 		disks: true, secret: filepath.Join(t.TempDir(), "secret")}
 	if l.tiered {
 		w.store = rig.NewStore(t)
@@ -154,7 +164,7 @@ func (w *world) newBroker(i int) *cluster.Broker {
 			"group.share.min.record.lock.duration.ms=3000", "group.share.record.lock.duration.ms=3000",
 			"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500",
 			"group.share.min.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
-		}, w.tieringSettings()...)}))
+		}, slices.Concat(w.tieringSettings(), w.extraSettings(i))...)}))
 }
 
 // topics makes the topic that lives through the whole run.
@@ -198,8 +208,10 @@ func (w *world) all() []int {
 // some are k brokers.
 func (w *world) some(k int) []int {
 	var some []int
-	for _, i := range w.rng.Perm(w.size())[:k] {
-		some = append(some, i+1)
+	for _, i := range w.rng.Perm(w.size()) {
+		if len(some) < k && i+1 != w.spared {
+			some = append(some, i+1)
+		}
 	}
 	return some
 }

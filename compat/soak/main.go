@@ -34,6 +34,7 @@ var proofs = []proof{
 	{"kill -9 under load", "./compat/crash", "TestKillUnderLoad", 60, 4},
 	{"chaos, three brokers", "./compat/chaos", "TestThree", 1200, 3},
 	{"chaos, five brokers", "./compat/chaos", "TestFive", 1200, 2},
+	{"a broker that is never restarted", "./compat/chaos", "TestLongRun", 7200, 1},
 	{"transactions, three brokers", "./compat/chaos", "TestTransactions", 1200, 2},
 	{"transactions, one broker", "./compat/chaos", "TestTransactionsAlone", 600, 2},
 	{"transactions, requests delayed and repeated", "./compat/transactions", "TestDelayedRequests", 300, 2},
@@ -138,7 +139,7 @@ func (p proof) run(seed uint64) (line string, ok bool) {
 	if err := os.MkdirAll(keep, 0o755); err != nil {
 		fmt.Fprintln(os.Stderr, "soak:", err)
 	}
-	command := exec.Command("go", "test", "-tags=synctests", "-count=1", "-timeout=2h", "-v", "-artifacts", "-outputdir", keep, "-run", "^"+p.test+"$", ".")
+	command := exec.Command("go", "test", "-tags=synctests", "-count=1", "-timeout=3h", "-v", "-artifacts", "-outputdir", keep, "-run", "^"+p.test+"$", ".")
 	command.Dir = filepath.Join(cluster.Root(), p.pkg) // it may be a module of its own
 	command.Env = append(os.Environ(), fmt.Sprintf("%s=%d", tier.AmountVar, p.amount), fmt.Sprintf("%s=%d", tier.SeedVar, seed), "SLUICE_ARTIFACTS="+keep)
 	out, err := command.CombinedOutput()
