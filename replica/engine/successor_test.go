@@ -1,0 +1,174 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// succession is a partition that broker 1 leads. No transfer completes: the test only notes the first chosen successor.
+type succession struct {
+	*fabric
+	p        *Partition
+	e        *Engine
+	replicas []Replica // those of brokers 2 and 3
+
+	muted, starved atomic.Bool // broker 2 sends nothing, or gets no entries
+	chosen         atomic.Int32
+}
+
+func withSuccession(t *testing.T, test func(*succession)) {
+	onThreeWithReserve(t, store.Tiering{}, func(_ *testing.T, f *fabric, p *Partition) {
+		s := &succession{fabric: f, p: p, e: f.brokers[0].engine, replicas: on(2, 3)}
+		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
+			if m.Type == pb.MsgTimeoutNow {
+				s.chosen.CompareAndSwap(0, int32(to))
+				return true
+			}
+			return (s.muted.Load() && m.From == 20) || (s.starved.Load() && to == 2 && m.Type == pb.MsgApp)
+		})
+		time.Sleep(2 * returnTicks * tickEvery)
+		test(s)
+	})
+}
+
+func (s *succession) expect(want kafkaproto.NodeID) {
+	s.t.Helper()
+	time.Sleep(2 * returnTicks * tickEvery)
+	synctest.Wait()
+	if got := kafkaproto.NodeID(s.chosen.Load()); got != want {
+		s.t.Errorf("broker %d was told to lead, want %d", got, want)
+	}
+}
+
+// slowDown makes each sync of a broker take a second.
+func (s *succession) slowDown(n kafkaproto.NodeID) {
+	s.brokers[n-1].fs.(*vfs.ErrFS).Hook(func(op vfs.Op, _ string) error {
+		if op&(vfs.OpSync|vfs.OpSyncFS) != 0 {
+			time.Sleep(time.Second)
+		}
+		return nil
+	})
+}
+
+// hearFollowers makes the followers active, between two ticks. Each of Raft's quorum checks forgets that they are.
+func (s *succession) hearFollowers() {
+	time.Sleep(time.Millisecond)
+	mustCommit(s.t, s.p, "heard")
+	synctest.Wait()
+}
+
+func (s *succession) write() { _, _ = s.p.Append(oneRecord("x"), AppendOptions{NowMs: testNow}) } // Some tests prevent it.
+
+// flaws each count against the replica of broker 2.
+var flaws = map[string]func(*succession){
+	"none":      func(*succession) {},
+	"stopping":  func(s *succession) { s.e.SetStopping([]kafkaproto.NodeID{2}) },
+	"down":      func(s *succession) { s.e.BrokerDown(2) },
+	"full":      func(s *succession) { s.e.BrokerFull(2, true) },
+	"rejoining": func(s *succession) { s.e.BrokerSlow(2) },
+	"offline": func(s *succession) {
+		s.muted.Store(true)
+		synctest.Wait()
+		s.p.Unfit(20)
+	},
+	"lagging": func(s *succession) {
+		s.starved.Store(true)
+		mustCommit(s.t, s.p, "missing on broker 2")
+		time.Sleep(time.Second)
+	},
+	"learner": func(s *succession) {
+		s.replicas[0].Learner = true
+		s.open(Spec{Replicas: slices.Concat(on(1), s.replicas)})
+		time.Sleep(time.Second)
+	},
+}
+
+// Each cause makes broker 1 give way to broker 2. A flaw that it does not tolerate makes it choose another, or none.
+var causes = map[string]struct {
+	begin     func(*succession)
+	tolerates []string
+	otherwise kafkaproto.NodeID
+}{
+	"offline": {otherwise: 3, tolerates: []string{"rejoining"}, begin: func(s *succession) {
+		s.hearFollowers()
+		s.p.log.MarkCorrupt(errors.New("damaged by the test"))
+	}},
+	"election": {tolerates: []string{"rejoining", "stopping", "down"}, begin: func(s *succession) {
+		s.e.Elect(s.t.Context(), []Election{{Partition: s.p.ID(), To: 2}})
+	}},
+	"shutdown": {otherwise: 3, tolerates: []string{"rejoining"}, begin: func(s *succession) {
+		s.hearFollowers()
+		s.e.PrepareStop()
+		s.e.HandOver(func(*Partition) bool { return false })
+	}},
+	"write_blocked": {otherwise: 3, tolerates: []string{"rejoining"}, begin: func(s *succession) {
+		s.brokers[0].fs.(*vfs.ErrFS).SetBudget(0)
+		s.write()
+	}},
+	"disk_full": {otherwise: 3, tolerates: []string{"rejoining"}, begin: func(s *succession) {
+		s.fill(1)
+		s.write()
+	}},
+	"disk_slow": {otherwise: 3, begin: func(s *succession) {
+		s.slowDown(1)
+		s.e.noteSlowDisk()
+		s.write()
+	}},
+	"reassignment": {otherwise: 3, tolerates: []string{"rejoining"}, begin: func(s *succession) {
+		s.open(Spec{Replicas: slices.Concat(s.replicas, on(1)), Removing: on(1)})
+	}},
+	"preferred": {otherwise: 3, begin: func(s *succession) {
+		s.open(Spec{Replicas: slices.Concat(s.replicas, on(1)), Ranked: true})
+	}},
+}
+
+func TestSuccessors(t *testing.T) {
+	for causeName, cause := range causes {
+		for flawName, flaw := range flaws {
+			want := cause.otherwise
+			if flawName == "none" || slices.Contains(cause.tolerates, flawName) {
+				want = 2
+			}
+			if causeName == "disk_slow" && slices.Contains([]string{"offline", "lagging", "learner"}, flawName) {
+				want = 0 // No majority commits without the slow disk.
+			}
+
+			t.Run(causeName+"/"+flawName, func(t *testing.T) {
+				withSuccession(t, func(s *succession) {
+					flaw(s)
+					synctest.Wait()
+					cause.begin(s)
+					s.expect(want)
+				})
+			})
+		}
+	}
+}
+
+// A leader whose followers are no faster gains nothing by a transfer.
+func TestSlowLeaderStaysUnlessItTrailsTheCommit(t *testing.T) {
+	withSuccession(t, func(s *succession) {
+		s.slowDown(2)
+		s.slowDown(3)
+		s.e.noteSlowDisk()
+		s.write()
+		s.expect(0)
+	})
+}
+
+func TestLeaderStaysWithoutACause(t *testing.T) {
+	withSuccession(t, func(s *succession) {
+		s.write()
+		s.expect(0)
+	})
+}
