@@ -3,11 +3,18 @@ package mirror
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 func TestTopicsThatTheMirrorDoesNotSeeAreGaps(t *testing.T) {
@@ -47,12 +54,25 @@ func TestGroupsWithoutACoordinatorAreAGap(t *testing.T) {
 func TestSharedProducerIDIsAGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		old, s := startSite(t, 1), startSite(t, 1)
-		for topic, side := range map[string]*side{"orders": old, "own": s} {
-			side.Sluice("topic create " + topic + " -p 1")
-			side.write(side.kafka, topic, 0, 1)
-		}
+		old.Sluice("topic create orders -p 1")
+		s.Sluice("topic create own -p 1")
+		s.write(s.kafka, "own", 0, 1)
+
+		// Clusters below level 13 issue the same ids. Here, the source's producer is given that of the other.
+		id, _, err := s.kafka.ProducerID(t.Context())
+		s.Must(err)
+		builder := batch.NewBuilder(batch.BuilderOptions{Producer: &batch.Producer{ID: kafkaproto.ProducerID(id)}})
+		builder.Add(batch.Record{Timestamp: time.Now().UnixMilli(), Value: []byte("order")})
+		records, err := builder.Build()
+		s.Must(err)
+		req := kmsg.NewPtrProduceRequest()
+		req.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}
+		resp, err := req.RequestWith(t.Context(), old.Connect(kgo.MaxVersions(kversion.V3_0_0())).SeedBrokers()[0])
+		s.Must(err)
+		s.Must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+
 		s.Sluice("mirror create m --from " + old.Bootstrap)
-		s.Expect(4, "topic own: its producer 0 has the id of a producer of the source", "mirror promote m --yes")
+		s.Expect(4, fmt.Sprintf("topic own: its producer %d has the id of a producer of the source", id), "mirror promote m --yes")
 		s.Sluice("mirror promote m --yes --accept producer-ids")
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
@@ -22,11 +23,11 @@ type sequencer struct {
 	id   kafkaproto.ProducerID
 	acks kgo.Acks
 
-	software string // the client's name in ApiVersions
+	versions *kversion.Versions // nil means the newest
 }
 
 func newSequencer(s *site.Site) sequencer {
-	p := sequencer{s: s, acks: kgo.AllISRAcks(), software: "apache-kafka-java"}
+	p := sequencer{s: s, acks: kgo.AllISRAcks()}
 	client := s.Connect()
 	s.Eventually(func() error {
 		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(s.T.Context(), client)
@@ -39,18 +40,8 @@ func newSequencer(s *site.Site) sequencer {
 	return p
 }
 
-func (p sequencer) connect() *kgo.Client {
-	return p.s.Connect(kgo.RequiredAcks(p.acks), kgo.DisableIdempotentWrite(), kgo.SoftwareNameAndVersion(p.software, "1"))
-}
-
-// send retries a batch to partition 0 on a new connection until its result is final, and compares that with want.
+// send retries a batch to partition 0 until its result is final, and compares that with want.
 func (p sequencer) send(topic string, sequence int32, want *kerr.Error) {
-	p.s.T.Helper()
-	p.sendWith(p.connect(), topic, sequence, want)
-}
-
-// sendWith is send for a given client. It also stops at a retriable error, if that is the wanted one.
-func (p sequencer) sendWith(client *kgo.Client, topic string, sequence int32, want *kerr.Error) {
 	p.s.T.Helper()
 	builder := batch.NewBuilder(batch.BuilderOptions{Producer: &batch.Producer{ID: p.id, BaseSequence: sequence}})
 	builder.Add(batch.Record{Timestamp: time.Now().UnixMilli(), Value: fmt.Append(nil, sequence)})
@@ -58,6 +49,7 @@ func (p sequencer) sendWith(client *kgo.Client, topic string, sequence int32, wa
 	p.s.Must(err)
 
 	ctx := p.s.T.Context()
+	client := p.s.Connect(kgo.RequiredAcks(p.acks), kgo.DisableIdempotentWrite(), kgo.MaxVersions(p.versions))
 	var got *kerr.Error
 	p.s.Eventually(func() error {
 		metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(ctx, client)
@@ -74,7 +66,7 @@ func (p sequencer) sendWith(client *kgo.Client, topic string, sequence int32, wa
 		if err != nil {
 			return err
 		}
-		if got = kerr.TypedErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); got != nil && got != want && got.Retriable {
+		if got = kerr.TypedErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); got != nil && got.Retriable {
 			return got
 		}
 		return nil
@@ -122,40 +114,21 @@ func TestFirstBatchIsNotOvertaken(t *testing.T) {
 	})
 }
 
-// TestFirstBatchOfOtherClients covers a client for which a wrong rejection is fatal.
-func TestFirstBatchOfOtherClients(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s, replacement := emptySite(t, 3, noBalancer), site.Start(t, 3)
-		s.Sluice("topic create t -p 1 -r 3 -c min.insync.replicas=3")
-		p := newSequencer(s.Site)
-		p.software = "librdkafka"
-
-		client, follower := p.connect(), 1
-		if s.Leader("t") == s.Brokers[0] {
-			follower = 2
-		}
-		s.Stop(follower)
-		time.Sleep(time.Minute)
-		p.sendWith(client, "t", 0, kerr.NotEnoughReplicas)
-		s.Start(follower)
-		p.sendWith(client, "t", 1, kerr.OutOfOrderSequenceNumber)
-		p.sendWith(client, "t", 0, nil)
-		p.sendWith(client, "t", 1, nil)
-
-		replacement.Sluice("topic create t -p 1 -r 3")
-		for newSequencer(replacement).id < p.id { // until the replacement has reserved the same id
-			time.Sleep(time.Second)
-		}
-		p.s = replacement
-		p.send("t", 2, nil)
-	})
-}
-
 // TestUnknownProducerContinues covers the ways in which a partition can lack a producer's acknowledged batches.
 func TestUnknownProducerContinues(t *testing.T) {
 	cases := map[string]func(s *rig, p sequencer){
 		"acks=1": func(_ *rig, p sequencer) {
 			p.acks = kgo.LeaderAck()
+			p.send("t", 1, nil)
+		},
+		"a client that may skip sequences": func(_ *rig, p sequencer) {
+			p.versions = kversion.V2_1_0() // as aiokafka: Produce v7, and no name in ApiVersions
+			p.send("t", 1, nil)
+		},
+		"another cluster": func(s *rig, p sequencer) {
+			p.send("t", 0, nil)
+			p.s = site.Start(s.T, 3)
+			p.s.Sluice("topic create t -p 1 -r 3")
 			p.send("t", 1, nil)
 		},
 		"the limit on producers": func(s *rig, p sequencer) {

@@ -253,7 +253,7 @@ func New(t testing.TB, seed uint64) *World {
 	return w
 }
 
-// firstClientID is the first producer id of the idempotent clients, far above those that the brokers allocate.
+// firstClientID is the first producer id of the idempotent clients, apart from those that the brokers allocate.
 const firstClientID = 1_000_000
 
 // scripted reports whether the run begins with crashDuringReassignment.

@@ -157,7 +157,10 @@ func nodeName(id kafkaproto.NodeID) string { return itoa(int(id)) }
 func itoa(n int) string { return strconv.Itoa(n) }
 
 func (e *execution) allocateProducerIDs(c AllocateProducerIDs) (Result, error) {
-	first := max(e.image.nextProducer, e.env.MinProducerID)
+	first, err := e.firstProducerID()
+	if err != nil {
+		return nil, err
+	}
 	if first > math.MaxInt64-ProducerIDBlockSize {
 		return nil, kafkaproto.Faultf(kerr.UnknownServerError, "producer ids are exhausted")
 	}

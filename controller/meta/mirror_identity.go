@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"encoding/binary"
 	"maps"
 	"slices"
 
@@ -11,8 +10,8 @@ import (
 )
 
 const (
-	// MirrorProducerIDs is the lowest producer id that a cluster allocates once it has had a mirror. A cluster that
-	// counts from 0 does not reach it.
+	// MirrorProducerIDs is the lowest producer id that a cluster allocates once it has had a mirror. No other cluster
+	// reaches it by counting.
 	MirrorProducerIDs kafkaproto.ProducerID = 1 << 40
 	// mirrorProducerSpread is the range above it in which the next id is drawn, because the source may have had a mirror too.
 	// It ends below the ids that UnusedProducerID derives from the time.
@@ -25,10 +24,9 @@ func (e *execution) avoidSourceProducerIDs() error {
 	if e.image.nextProducer >= MirrorProducerIDs {
 		return nil
 	}
-	random, err := kafkaproto.NewTopicID(e.env.Random)
+	next, err := e.drawProducerID(MirrorProducerIDs, mirrorProducerSpread)
 	if err == nil {
-		drawn := kafkaproto.ProducerID(binary.BigEndian.Uint64(random[8:]) % mirrorProducerSpread)
-		e.emit(producerIDsRecord{Broker: e.env.Node, Next: MirrorProducerIDs + drawn})
+		e.emit(producerIDsRecord{Broker: e.env.Node, Next: next})
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package quorum
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -344,7 +345,7 @@ func TestConcurrentDo(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if c.Image().NextProducerID() != 200*meta.ProducerIDBlockSize {
+	if c.Image().NextProducerID() != slices.Min(slices.Collect(maps.Keys(firsts)))+200*meta.ProducerIDBlockSize {
 		t.Errorf("next producer id %d", c.Image().NextProducerID())
 	}
 }

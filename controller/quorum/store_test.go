@@ -150,7 +150,10 @@ func TestCrashes(t *testing.T) {
 		d := newDisk(t, vfs.PowerLoss(seed), map[string]string{"metadata.log.max.record.bytes.between.snapshots": "4000"})
 		d.open()
 		id := d.c.Identity()
-		last := step{}
+		if _, err := d.c.Do(meta.AllocateProducerIDs{Node: 1}); err != nil { // draws the base of the ids
+			t.Fatal(err)
+		}
+		last := step{next: d.c.Image().NextProducerID()}
 		n := 0
 		for range 4 {
 			steps := []step{last}

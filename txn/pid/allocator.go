@@ -68,7 +68,7 @@ func (a *Allocator) Draw(reply func(kafkaproto.ProducerID, error)) {
 	}
 }
 
-// SkipBelow discards the blocks below floor, including one that is under way. The controller must have passed floor.
+// SkipBelow discards the blocks below floor, including one that is under way. The controller must issue no more of them.
 func (a *Allocator) SkipBelow(floor kafkaproto.ProducerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -263,7 +263,7 @@ func (s *scrape) checkBroker(r *rig) {
 		"kafka_server_raftmetrics_current_epoch":                        1,
 		"kafka_server_raftmetrics_high_watermark":                       s.values["kafka_server_raftmetrics_log_end_offset"],
 		"sluice_data_directory_low":                                     0,
-		"sluice_producer_id_block_end":                                  1000,
+		"sluice_producer_id_block_end":                                  float64(r.node.Broker().Controller.Image().NextProducerID()),
 	} {
 		s.want(name, want)
 	}

@@ -147,7 +147,6 @@ func (op *produceOp) appendTo(
 // write appends one batch. Its sync waits for Engine.Push, so that a request needs one for all its partitions.
 func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn bool) (w written) {
 	w.logStart = -1
-	defer func() { op.r.Info().firstBatches.noteResult(t.PartitionID(n), records, w.err) }()
 	if w.p, w.err = op.admissible(t, n); w.err != nil {
 		return w
 	}

@@ -59,8 +59,6 @@ type ClientInfo struct {
 	sent      sentRanges
 	order     requestOrder
 
-	firstBatches firstBatches
-
 	// The reader alone uses these.
 	writer        engine.Writer
 	unlistedBytes int64 // see heavyWriters

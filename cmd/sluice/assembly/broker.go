@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -178,6 +179,7 @@ func (b *Broker) Start() error {
 	b.startFeatures(host.BeforePartitions)
 	schemas := host.Find[*registry.Part](&b.parts)
 	b.API.Registry, b.API.Schemas = schemas.API, schemas.Catalog
+	b.Controller.Subscribe(func(_, img *meta.Image) { b.API.PIDs.SkipBelow(img.LowestProducerID()) })
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	if b.lease != nil {
 		b.lease.node = self

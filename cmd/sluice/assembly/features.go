@@ -20,7 +20,7 @@ func (b *Broker) startFeatures(phase host.Phase) {
 	b.parts.Start(host.Env{
 		Clock: b.o.Clock, Logger: b.o.Logger, Random: b.o.Random, Config: b.o.Config, Network: b.o.Network, Scheduler: b.o.scheduler(),
 		Gate: b.Gate, Store: b.Store, Engine: b.Engine, Controller: b.Controller, Peers: b.Peers, Unopened: b.partitions.retry.status,
-		PIDs: b.API.PIDs, Groups: b.API.Groups, Shares: b.API.Shares, EnsureTopic: b.EnsureInternalTopic,
+		Groups: b.API.Groups, Shares: b.API.Shares, EnsureTopic: b.EnsureInternalTopic,
 		Authorizer: b.API.Authorizer, Audit: b.o.Audit, AuthorizeGroupChange: b.API.AuthorizeGroupChange, FS: b.o.FS, Dir: b.o.Dir,
 		Jobs: b.Store.Jobs(), Connections: b.o.Connections, Ledgers: ledgers, CountMirrored: b.API.CountMirrored, Uses: b.API.Uses,
 	}, phase, features.All...)

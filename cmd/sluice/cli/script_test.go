@@ -128,6 +128,8 @@ var changing = []struct {
 	{regexp.MustCompile(`(?m)(^|[\s"])[A-Za-z0-9_-]{22}(-\d+-\d+)\b`), "${1}ID${2}"},
 	{regexp.MustCompile(`(id: )"?[A-Za-z0-9_-]{22}"?`), "${1}ID"},
 	{regexp.MustCompile(`(?m)(^|[\s"])[A-Za-z0-9_-]{22}($|[\s",])`), "${1}ID${2}"},
+	{regexp.MustCompile(`(producerId: )\d{12}\b`), "${1}PRODUCER"},
+	{regexp.MustCompile(`(CRC is |header says )[0-9a-f]{8}\b`), "${1}CRC"}, // It covers the producer id.
 	{regexp.MustCompile(`(crc: )\d+`), "${1}CRC"},
 	{regexp.MustCompile(`(process )\d+`), "${1}PID"},
 	{regexp.MustCompile(`[\d.]+ [kMGTPE]?B( are free)`), "FREE$1"},

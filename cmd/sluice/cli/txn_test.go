@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -20,7 +21,8 @@ func TestTxn(t *testing.T) {
 		if err := cl.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
 			t.Fatal(err)
 		}
-		if got, want := f.ok("", "txn", "describe", "transfers"), "transfers: CompleteAbort, token 1:1, timeout 10m0s\n1:0 was aborted\n"; got != want {
+		want := f.expand("transfers: CompleteAbort, token $transfers:1, timeout 10m0s\n$transfers:0 was aborted\n")
+		if got := f.ok("", "txn", "describe", "transfers"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
@@ -37,7 +39,7 @@ func TestTxnNotAllowed(t *testing.T) {
 	})
 }
 
-// begin opens a transaction with a record in it.
+// begin opens a transaction with a record in it. Scripts call its producer id $ID.
 func (f *fixture) begin(id string) *kgo.Client {
 	f.t.Helper()
 	cl, err := kgo.NewClient(kafkaDialer(), kgo.SeedBrokers(f.addr), kgo.TransactionalID(id), kgo.DefaultProduceTopic("orders"),
@@ -52,5 +54,11 @@ func (f *fixture) begin(id string) *kgo.Client {
 	if err := cl.ProduceSync(f.t.Context(), kgo.StringRecord("x")).FirstErr(); err != nil {
 		f.t.Fatal(err)
 	}
+
+	producer, _, err := cl.ProducerID(f.t.Context())
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.names = append(f.names, [2]string{"$" + id, strconv.FormatInt(producer, 10)})
 	return cl
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
-	"github.com/sluicelog/sluice/txn/pid"
 )
 
 // Env is the broker as a feature sees it. Each feature has its own copy.
@@ -40,7 +39,6 @@ type Env struct {
 	Store      *store.Store
 	Engine     *engine.Engine
 	Controller *quorum.Controller
-	PIDs       *pid.Allocator
 	Authorizer *authz.Authorizer // nil allows everything
 	Audit      *audit.Log        // may be nil
 	Uses       *uses.Recorder    // may be nil

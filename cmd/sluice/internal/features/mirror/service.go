@@ -88,9 +88,6 @@ func (s *Service) Close() {
 func (s *Service) imageChanged(_, img *meta.Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if img.NextProducerID() >= meta.MirrorProducerIDs {
-		s.o.PIDs.SkipBelow(meta.MirrorProducerIDs)
-	}
 	s.image.Store(img)
 	for name, r := range s.runners {
 		if m := img.Mirror(name); m == nil || m.State == mirrors.Promoted || !reflect.DeepEqual(m.Source, r.settings) {
