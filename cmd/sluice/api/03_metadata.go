@@ -187,7 +187,7 @@ func (b *Broker) metadataByName(
 	mt.IsInternal = meta.IsInternal(name)
 	switch {
 	case failed != nil:
-		mt.ErrorCode = kafkaproto.Code(failed)
+		mt.ErrorCode = retriedCode(kmsg.Metadata, kafkaproto.Code(failed))
 	case meta.CheckTopicName(name) != nil:
 		mt.ErrorCode = kerr.InvalidTopicException.Code
 	default:

@@ -44,7 +44,7 @@ var (
 	}
 )
 
-// retryRules omits the administrative changes and ShareAcknowledge. Their caller must learn that the outcome is unknown.
+// retryRules omits the APIs for which no other code would help. Its test gives the reason for each.
 var retryRules = map[kmsg.Key]retryRule{
 	kmsg.Produce: {
 		kept:      []*kerr.Error{kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend, kerr.KafkaStorageError, kerr.RequestTimedOut},
@@ -54,6 +54,14 @@ var retryRules = map[kmsg.Key]retryRule{
 	kmsg.ShareFetch:           fetchRule,
 	kmsg.ListOffsets:          offsetLookupRule,
 	kmsg.OffsetForLeaderEpoch: offsetLookupRule,
+	kmsg.DescribeProducers:    {otherwise: kerr.NotLeaderForPartition},
+	kmsg.DeleteRecords: {
+		kept:      []*kerr.Error{kerr.LeaderNotAvailable, kerr.NotEnoughReplicas, kerr.KafkaStorageError, kerr.RequestTimedOut},
+		otherwise: kerr.NotLeaderForPartition,
+	},
+
+	kmsg.Metadata:       {otherwise: kerr.LeaderNotAvailable},
+	kmsg.DescribeQuorum: {kept: []*kerr.Error{kerr.NotLeaderForPartition, kerr.RequestTimedOut}, otherwise: kerr.NotController},
 
 	kmsg.FindCoordinator:        coordinatorRule,
 	kmsg.JoinGroup:              coordinatorRule,
@@ -79,6 +87,12 @@ var retryRules = map[kmsg.Key]retryRule{
 	kmsg.DescribeTransactions:  coordinatorRule,
 	kmsg.ListGroups:            {kept: []*kerr.Error{kerr.CoordinatorNotAvailable}, otherwise: kerr.CoordinatorLoadInProgress},
 	kmsg.ListTransactions:      {otherwise: kerr.CoordinatorLoadInProgress},
+
+	kmsg.DeleteGroups:              coordinatorRule,
+	kmsg.OffsetDelete:              coordinatorRule,
+	kmsg.DescribeShareGroupOffsets: coordinatorRule,
+	kmsg.AlterShareGroupOffsets:    coordinatorRule,
+	kmsg.DeleteShareGroupOffsets:   coordinatorRule,
 }
 
 // retriedCode replaces a transient error that clients do not retry for an API. It returns any other code unchanged.
@@ -95,10 +109,10 @@ func retriedCode(key kmsg.Key, code int16) int16 {
 	return rule.otherwise.Code
 }
 
-// useRetriedCodes applies retriedCode to a whole response. Produce, Fetch and ShareFetch apply it to each partition
+// useRetriedCodes applies retriedCode to a whole response. Produce, Fetch, ShareFetch and Metadata apply it to each entry
 // themselves, because they have their own encoders or are too frequent for a second pass.
 func useRetriedCodes(key kmsg.Key, response kmsg.Response) {
-	if key == kmsg.Produce || key == kmsg.Fetch || key == kmsg.ShareFetch {
+	if key == kmsg.Produce || key == kmsg.Fetch || key == kmsg.ShareFetch || key == kmsg.Metadata {
 		return
 	}
 	if init, ok := response.(*phases.InitProducerIDResponse); ok {

@@ -6,6 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	records "github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 // retriedByClients lists for each API the transient errors that neither the Java client 4.3 nor librdkafka 2.16 treats as
@@ -60,6 +65,62 @@ func retriedByClients() map[kmsg.Key][]*kerr.Error {
 		kmsg.DescribeTransactions:  coordinator,
 		kmsg.ListGroups:            {kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress},
 		kmsg.ListTransactions:      {kerr.CoordinatorLoadInProgress},
+		// The same. librdkafka passes each error of an administrative response to the application, if it has the API at all.
+		// For share groups, Java retries an error of the group, and none of a topic or partition.
+		kmsg.DeleteGroups:              coordinator,
+		kmsg.OffsetDelete:              coordinator,
+		kmsg.DescribeShareGroupOffsets: coordinator,
+		kmsg.AlterShareGroupOffsets:    coordinator,
+		kmsg.DeleteShareGroupOffsets:   coordinator,
+		kmsg.DescribeProducers:         {kerr.NotLeaderForPartition},
+		kmsg.DeleteRecords:             append(slices.Clone(lookup), kerr.NotEnoughReplicas),
+		kmsg.DescribeQuorum:            {kerr.NotController, kerr.NotLeaderForPartition, kerr.RequestTimedOut},
+		// Metadata, and rdkafka_metadata.c.
+		kmsg.Metadata: {kerr.LeaderNotAvailable},
+	}
+}
+
+// exemptAPIs lists the APIs without a rule, by the reason.
+var exemptAPIs = map[string][]kmsg.Key{
+	// Java retries NOT_CONTROLLER for most of these, which is the code for a broker that reaches no controller. librdkafka
+	// retries none. A retry after a timeout could fail with TOPIC_ALREADY_EXISTS, or undo a later change.
+	"the caller must learn that the outcome of a change is unknown": {
+		kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
+		kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.AlterUserSCRAMCredentials, kmsg.AlterPartitionAssignments, kmsg.UpdateFeatures,
+		kmsg.AddRaftVoter, kmsg.RemoveRaftVoter, kmsg.UnregisterBroker, kmsg.UnregisterController, kmsg.WriteTxnMarkers,
+	},
+	"neither client retries any error": {
+		kmsg.AlterClientQuotas, kmsg.ElectLeaders, kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken,
+		kmsg.AlterReplicaLogDirs, kmsg.DescribeLogDirs,
+	},
+	// ShareConsumeRequestManager retries each retriable error but those of a new leader, and rdkafka_fetcher.c none. Both
+	// report the rest as the result of a commit, and continue.
+	"the consumer must learn that its locks are lost": {kmsg.ShareAcknowledge},
+	"the broker responds from its own memory": {
+		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.DescribeCluster, kmsg.DescribeTopicPartitions,
+		kmsg.DescribeConfigs, kmsg.ListConfigResources, kmsg.DescribeACLs, kmsg.DescribeClientQuotas, kmsg.DescribeDelegationToken,
+		kmsg.DescribeUserSCRAMCredentials, kmsg.ListPartitionReassignments, kmsg.StreamsGroupTopologyDescriptionUpdate,
+	},
+	"only Sluice's own client sends it": {
+		kmsg.Key(records.Key), kmsg.Key(mirrors.Key), kmsg.Key(restore.Key), kmsg.Key(remotestorage.Key),
+	},
+}
+
+func TestEveryAPIHasARetryRuleOrAnExemption(t *testing.T) {
+	entries := make(map[kmsg.Key]int)
+	for key := range retryRules {
+		entries[key]++
+	}
+	for _, keys := range exemptAPIs {
+		for _, key := range keys {
+			entries[key]++
+		}
+	}
+
+	for _, row := range Supported {
+		if n := entries[kmsg.Key(row.Key)]; n != 1 {
+			t.Errorf("%s has %d entries in retryRules and exemptAPIs, want 1; see which errors the clients retry for it", row.Name, n)
+		}
 	}
 }
 
