@@ -7,7 +7,7 @@
 //	replica/member      connects the engine, liveness and the transport in one broker
 //	replica/transport   the wire between brokers: raft messages, liveness, calls, streams
 //
-// Package internal/admission decides when the engine accepts a write.
+// Package internal/admission decides when the engine accepts a write, and internal/leadership when a leader gives way.
 //
 // It knows the log below and nothing of controllers, groups or transactions above: they are told
 // to it as plain values.

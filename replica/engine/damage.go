@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/group"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -20,12 +21,14 @@ import (
 //	                                                                                │ Spare: not in sync, and a
 //	a new replica here, a learner first ◄── Open with a new id ◄── the metadata ◄───┘ majority has everything
 
-// giveUp takes a group out of use whose log cannot be used any more. Of a leader another replica takes over at once.
-// The caller holds mu.
+// giveUp stops a group whose log has gone offline. A leader first tells its successor to campaign. It sends that itself and
+// takes no turn, because the group never runs again. The caller holds mu.
 func (r *replicated) giveUp(cause error, after *after) {
 	if role := r.g.Role(); role.Leading {
-		if to := r.successor(); to != 0 {
-			r.send(to, &transport.Message{Group: r.p.id, Raft: pb.Message{Type: pb.MsgTimeoutNow, From: r.self, To: to, Term: role.Term}})
+		if d := leadership.Decide(r.facts(nil)); d.Reason == leadership.Offline {
+			order := pb.Message{Type: pb.MsgTimeoutNow, From: r.self, To: d.Successor, Term: role.Term}
+			r.send(d.Successor, &transport.Message{Group: r.p.id, Raft: order})
+			r.report(d)
 		}
 	}
 	r.die(errOffline(r.p.tp, cause), after)

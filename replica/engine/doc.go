@@ -38,7 +38,8 @@
 //	E12 A group gets one tick for any period in which it could not run. A leader does not step down because of late
 //	    responses from brokers that are alive.
 //	E13 OnLeadership receives the changes of one partition in order, one at a time (news.go).
-//	E14 Only a few leadership transfers run at once (turns.go).
+//	E14 Package leadership decides when a leader gives way. Each transfer takes a turn, and only a few run at once (turns.go).
+//	    A leader that resigns or goes offline takes none, because it serves no writes anyway.
 //	E15 An offline replica does not vote, lead or respond. A corrupt one never does again: it is replaced once a
 //	    majority without it holds every committed entry (damage.go).
 //	E16 A leader that is blocked in a write keeps its leadership while its disk is merely slow. Once another broker has

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/group"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
 
 const (
@@ -29,13 +30,17 @@ type Election struct {
 	To        kafkaproto.NodeID
 }
 
-// handover is a replica that was asked to lead, on its way; with err it is refused.
+// handover is a request that the replica on a broker lead. It awaits its turn while it has neither a successor nor an error.
 type handover struct {
-	to    uint64
-	until int // the tick at which it is given up: raft has done so then
-	err   error
-	fn    func(error)
+	reason    leadership.Reason
+	node      kafkaproto.NodeID
+	successor uint64
+	until     int // the tick by which Raft has abandoned the transfer
+	err       error
+	fn        func(error)
 }
+
+func (h *handover) awaitsTurn() bool { return h.successor == 0 && h.err == nil }
 
 // Elect hands partitions that this broker leads to others, and waits until those lead. The errors are in
 // the order of the elections: NOT_LEADER, unless the target leads; PREFERRED_LEADER_NOT_AVAILABLE when the replica lacks records,
@@ -75,7 +80,7 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 
 // transferWhenCaughtUp is handTo, with retries while the replica is catching up or no leader is known.
 func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.NodeID, retries int, fn func(error)) {
-	r.handTo(n, func(err error) {
+	r.handTo(n, leadership.Election, func(err error) {
 		// The automatic return to the preferred leader waits for the same replica, and may come first.
 		deposed := errors.Is(err, kerr.NotLeaderForPartition)
 		leader := r.lead.Load().Leader
@@ -102,52 +107,53 @@ func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.Node
 	})
 }
 
-// Transfer starts a leadership transfer and does not wait for it. It does nothing if the target is shutting down.
+// Transfer starts a leadership transfer away from a failed link, and does not wait for it.
 func (e *Engine) Transfer(id kafkaproto.PartitionID, to kafkaproto.NodeID) {
-	if r := e.group(id); r != nil && !e.isStopping(to) {
-		r.handTo(to, func(error) {})
+	if r := e.group(id); r != nil {
+		r.handTo(to, leadership.FailedLink, func(error) {})
 	}
 }
 
-// handTo has the replica on a broker lead instead of this one. fn is called without locks once that is
-// settled, unless the partition goes out of service.
-func (r *replicated) handTo(n kafkaproto.NodeID, fn func(error)) {
-	begin := func(g *group.Group) bool {
-		h := handover{until: r.ticks + quietAfter, fn: fn}
-		catchingUp := false
-		g.Progress(func(id uint64, p group.Progress) {
-			if r.nodes[id] != n || id == r.self || p.Learner || r.followers.get(id).unfit || !r.hasRoom(n) {
-				return
-			}
-			if r.isNear(id, &p) {
-				h.to = id
-			} else {
-				catchingUp = r.isInSync(id, &p)
-			}
-		})
-		switch {
-		case !g.Role().Leading:
-			h.err = kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker does not lead %s", r.p.tp)
-		case h.to == 0 && catchingUp:
-			h.err = errCatchingUp
-		case h.to == 0:
-			h.err = errNotTaken()
-		default:
-			g.TransferLeader(h.to)
+// handTo requests a transfer to the replica on a broker. It calls fn with the result and without locks, unless the partition
+// goes out of service.
+func (r *replicated) handTo(n kafkaproto.NodeID, reason leadership.Reason, fn func(error)) {
+	r.do(func(g *group.Group) {
+		r.handovers = append(r.handovers, handover{reason: reason, node: n, fn: fn})
+		if g.Transferring() { // The request shares the turn of that transfer.
+			r.answerRequests()
 		}
-		r.handovers = append(r.handovers, h)
-		return h.err == nil
+	})
+}
+
+// answerRequests begins or rejects the requests that await their turn, and reports whether it has begun one.
+// The caller holds mu and leads.
+func (r *replicated) answerRequests() (begun bool) {
+	for i := range r.handovers {
+		h := &r.handovers[i]
+		if !h.awaitsTurn() {
+			continue
+		}
+
+		facts := r.facts(h)
+		switch d := leadership.Decide(facts); {
+		case d.Reason == h.reason:
+			r.carryOut(d)
+			h.successor, h.until = d.Successor, r.ticks+quietAfter
+			begun = true
+		case facts.RequestedIsCatchingUp():
+			h.err = errCatchingUp
+		default:
+			h.err = errNotTaken()
+		}
 	}
-	if !r.e.inTurn(r, begin) { // it is handed over to somebody already
-		r.do(func(g *group.Group) { begin(g) })
-	}
+	return begun
 }
 
 func errNotTaken() error {
 	return kafkaproto.Faultf(kerr.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 }
 
-// settleHandovers tells what became of those that were asked to lead. The caller holds mu.
+// settleHandovers reports the results of requests, and asks for a turn for those that await one. The caller holds mu.
 func (r *replicated) settleHandovers(after *after) {
 	role := r.g.Role()
 	if len(r.handovers) > 0 && r.g.Electing() { // a slow disk delays the transfer
@@ -157,9 +163,15 @@ func (r *replicated) settleHandovers(after *after) {
 	}
 	r.handovers = slices.DeleteFunc(r.handovers, func(h handover) bool {
 		switch {
+		case h.awaitsTurn() && role.Leading:
+			r.e.inTurn(r)
+			r.quiescence.prolong() // An earlier turn of the group may have to expire first.
+			return false
+		case h.awaitsTurn():
+			after.add(func() { h.fn(kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker does not lead %s", r.p.tp)) })
 		case h.err != nil:
 			after.add(func() { h.fn(h.err) })
-		case role.Leader == h.to:
+		case role.Leader == h.successor:
 			after.add(func() { h.fn(nil) })
 		case role.Leader != 0 && !role.Leading, r.ticks >= h.until:
 			after.add(func() { h.fn(errNotTaken()) })

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
 
 func TestElectWaitsForAnInSyncReplicaToCatchUp(t *testing.T) {
@@ -89,7 +90,7 @@ func TestElectStopsWaiting(t *testing.T) {
 
 // Each retry for a lagging replica waits for a turn, here after four rounds of transfers that time out.
 func TestLargeElectionEndsBeforeItsForwarderGivesUp(t *testing.T) {
-	const partitions, forwarderTimeout = 1 + 4*turnsAtOnce, 5 * time.Second
+	const partitions, forwarderTimeout = 1 + 4*leadership.TurnsAtOnce, 5 * time.Second
 
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 		all := []Election{{Partition: partitionID(1), To: 3}}

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/replica/group"
 )
 
 // departure is what a leader needs to stop without losing an acknowledged record.
 type departure struct {
+	// wanted is true from a shutdown's request for a transfer until the partition's turn.
+	wanted atomic.Bool
 	// begun stays true from a shutdown's first attempt at a transfer on.
 	begun atomic.Bool
 	// closed rejects writes until the role changes. Raft abandons a transfer after a second, and the writes before the next
@@ -42,7 +43,8 @@ func (e *Engine) HandOver(keep func(*Partition) bool) int {
 		switch lead := r.lead.Load(); {
 		case lead.Leading && r.stayingVoters() > 0 && !keep(p):
 			n++
-			e.inTurn(r, r.depart)
+			r.departure.wanted.Store(true)
+			e.inTurn(r)
 		case lead.Leader == noNode && r.departure.begun.Load() && r.canElectSuccessor():
 			n++
 		}
@@ -50,18 +52,11 @@ func (e *Engine) HandOver(keep func(*Partition) bool) int {
 	return n
 }
 
-// depart reports whether it has begun a transfer. The metadata log stays open, because the shutdown itself writes to it.
-func (r *replicated) depart(g *group.Group) bool {
-	to := r.successor()
-	if to == 0 || !g.Role().Leading {
-		return false
-	}
-
+// beginDeparture follows a transfer for a shutdown. The metadata log stays open, because the shutdown itself writes to it.
+func (r *replicated) beginDeparture() {
 	stopping := r.e.admitter.stopping.Load()
 	r.departure.begun.Store(stopping)
 	r.departure.closed.Store(stopping && !r.managed)
-	g.TransferLeader(to)
-	return true
 }
 
 // yieldsFirstElection reports whether a partition is new on a stopping broker, whose transfers may have ended already.

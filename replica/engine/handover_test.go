@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -75,7 +76,7 @@ func TestStopTransfersAgainAfterWinningTheElection(t *testing.T) {
 			return to != 1 && (m.Type == pb.MsgPreVoteResp || m.Type == pb.MsgVoteResp)
 		})
 		f.leader(2, 3)
-		time.Sleep(2 * turnTicks * tickEvery) // The first attempt's turn ends.
+		time.Sleep(2 * leadership.TurnTicks * tickEvery) // The first attempt's turn ends.
 		mustCommit(t, f.at(1), "elected")
 
 		f.intercept(func(kafkaproto.NodeID, *pb.Message) bool { return false })

@@ -198,15 +198,15 @@ func (r *replicated) countSpread(out *group.Output) (moved bool) {
 		return false // what was known stays true
 	}
 	if out.RoleChanged || out.Conf != nil {
-		r.countTo = r.g.Tail()
+		r.inherited = r.g.Tail()
 	}
 	need := r.minInSync()
 	at, committed := uint64(everything), need <= int(r.quorum.Load())
-	if !committed || r.countTo > 0 {
+	if !committed || r.inherited > 0 {
 		at = r.haveOf(need)
 	}
-	if committed && at >= r.countTo {
-		at, r.countTo = everything, 0
+	if committed && at >= r.inherited {
+		at, r.inherited = everything, 0
 	}
 	return r.p.spread.Swap(at) != at
 }

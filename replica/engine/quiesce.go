@@ -72,7 +72,7 @@ func (r *replicated) writesNeedHeartbeats() bool {
 		return true
 	}
 
-	// makeWay needs an active successor, and after a quorum check none is until the next heartbeat.
+	// A full leader needs an active successor, and after a quorum check none is until the next heartbeat.
 	return role.Leading && (!r.quiescence.followersRest || r.e.Full())
 }
 
@@ -181,7 +181,7 @@ func (r *replicated) mayRest() bool {
 		node, ok := r.nodes[role.Leader]
 		return ok && r.e.leadsStill(r.p.id, node, kafkaproto.LeaderEpoch(role.Term))
 	}
-	if !role.Ready || !r.reported || r.yields() || r.g.Transferring() { // only ticks end a failed transfer
+	if !role.Ready || !r.reported || r.g.Transferring() || r.facts(nil).AwaitsPreferred() { // only ticks end a failed transfer
 		return false
 	}
 	all := true

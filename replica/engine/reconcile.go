@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/replica/group"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
 
 // assign takes over who the replicas are, and tells whether there is something to do, or to tell: others are
@@ -51,6 +52,7 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 // A leader that is to go itself stays in that change, hands over to one of the target, and is removed
 // by it. One change at a time; each call proposes at most one.
 func (r *replicated) reconcile() {
+	r.tenure.leaving = false
 	conf := r.g.Conf()
 	if len(conf.VotersOutgoing) > 0 || len(r.target) == 0 || r.awaitsPlace() || r.g.Excluded() != 0 {
 		return // a joint change is on its way
@@ -79,10 +81,9 @@ func (r *replicated) reconcile() {
 	}
 	mayVote := r.wants(r.self) && !slices.Contains(demote, r.self)
 	leaving, waits := r.removable(slices.DeleteFunc(slices.Concat(conf.Voters, conf.Learners), r.wants))
-	if next := r.successor(); !mayVote && len(promote) == 0 && next != 0 && !waits {
-		// Who is to stay leads before anybody goes: the leader's broker may stop any moment.
-		r.g.TransferLeader(next)
-		return
+	r.tenure.leaving = !mayVote && len(promote) == 0 && !waits
+	if r.tenure.leaving && leadership.Decide(r.facts(nil)).Successor != 0 {
+		return // The transfer precedes the removals.
 	}
 	changes := r.promotions(promote)
 	for _, id := range demote {
@@ -98,9 +99,7 @@ func (r *replicated) reconcile() {
 	switch {
 	case len(changes) > 0:
 		r.change(changes...)
-	case waits:
-	case !mayVote:
-		r.g.TransferLeader(r.successor())
+	case waits, !mayVote:
 	case !r.reported && r.g.ConfDurable(): // who is not in the target may throw away what it has
 		r.reported = true
 		if r.e.onPlaced != nil {
@@ -166,30 +165,6 @@ func (r *replicated) caughtUp(ids []uint64) bool {
 		}
 	})
 	return n == len(ids)
-}
-
-// successor is the voter of the target that has most, and of those the preferred one; one whose disk has room comes
-// first, when it has nearly everything. Among ranked replicas that have both, the order alone decides.
-func (r *replicated) successor() uint64 {
-	if r.ranked.Load() {
-		if id := r.firstReady(r.target, r.couldLead); id != 0 {
-			return id
-		}
-	}
-
-	best, at, most, room := uint64(0), 0, uint64(0), false
-	r.g.Progress(func(id uint64, p group.Progress) {
-		i := slices.IndexFunc(r.target, func(m Replica) bool { return m.ID == id && !m.Learner })
-		leaving := r.e.isDead(r.nodes[id]) || r.e.isStopping(r.nodes[id])
-		if id == r.self || i < 0 || p.Learner || !p.Active || r.followers.get(id).unfit || leaving {
-			return
-		}
-		has := r.hasRoom(r.nodes[id]) && r.isNear(id, &p)
-		if best == 0 || has && !room || has == room && (p.Match > most || p.Match == most && i < at) {
-			best, at, most, room = id, i, p.Match, has
-		}
-	})
-	return best
 }
 
 // TellAgain has OnPlaced called again: what was told could not be made use of.

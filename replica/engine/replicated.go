@@ -60,7 +60,7 @@ type replicated struct {
 
 	reassignment atomic.Pointer[reassignment] // nil in a managed group
 	resigned     atomic.Bool                  // lead was changed while the group was blocked
-	leftSlowDisk atomic.Bool                  // it is the preferred leader, and leaveSlowDisk has ended its last leadership
+	leftSlowDisk atomic.Bool                  // it is the preferred leader, and a slow disk has ended its last leadership
 	ranked       atomic.Bool                  // Spec.Ranked
 	detoured     atomic.Bool                  // Spec.Detour
 	syncCanWait  atomic.Bool                  // Synced needs no round of its own (E18); take resets it under the inbox's lock
@@ -83,8 +83,6 @@ type replicated struct {
 	reported  bool                         // OnPlaced was told of target
 	dead      error                        // the group is out of use
 	ticks     int                          // since the start
-	ledSince  int                          // the tick at which this replica began to lead
-	wayAt     int                          // the tick from which on it may make way for another again
 	lastAt    uint64                       // the last index at the tick before
 	commits   commitHistory                // of a leader
 	changeAt  uint64                       // of a leader: up to which entry a change of the configuration may be under way
@@ -92,13 +90,16 @@ type replicated struct {
 	unsettled unsettled
 	shortage  shortage
 	debt      debt
-	countTo   uint64 // of a leader: a commit does not tell how many have what is up to there
+	inherited uint64 // of a leader: the last index that fewer voters than the present ones may have committed
 	fetching  bool   // files are on their way here
 	election  election
 	failover  failover
 	departure departure
 	followers followerStates
 	spare     inbox // what a round took
+
+	tenure      tenure
+	diskRetryAt int // the tick from which the disk may cause another transfer, also in a later term
 
 	quiescence quiescence
 	placeEpoch kafkaproto.LeaderEpoch // of a managed group: the term that target is for
@@ -409,9 +410,11 @@ func (r *replicated) publishRoles(out *group.Output, after *after) {
 		if node, ok := r.nodes[out.Role.Leader]; ok {
 			lead.Leader = node
 		}
+		r.departure.wanted.Store(false)
 		r.departure.closed.Store(false)
 		if lead.Leading {
-			r.lastAt, r.ledSince = 0, r.ticks
+			r.lastAt = 0
+			r.tenure = tenure{returnAt: r.ticks + returnTicks}
 			r.commits.reset(commitPoint{index: r.g.Tail(), end: out.HighWatermark})
 			r.widening, r.unsettled = widening{}, unsettled{}
 			r.changeAt = 0
@@ -465,7 +468,7 @@ func (r *replicated) ticked(after *after) {
 	}
 	r.standAgain()
 	r.debt.checkedTo = noCredit
-	r.resignIfStarved()
+	r.tickStarvation()
 	if r.g.Blocked() != nil && r.ticks%blockedRetry == 0 {
 		if r.g.RetryBlocked(); r.g.Blocked() != nil {
 			r.reportShortage()
@@ -475,15 +478,16 @@ func (r *replicated) ticked(after *after) {
 	}
 	if r.g.Role().Leading {
 		r.lookAtShrunk(after)
-		r.giveUpShipping() // one who is not ready may never be: for want of a replica that needs the files,
-		r.makeWay()        // or of room
-		r.leaveSlowDisk()
+		r.giveUpShipping() // A leader may never become ready without a replica that needs the files.
+		r.tickLeftSlowDisk()
+		if r.g.Role().Ready {
+			r.reconcile()
+		}
+		r.tickLeadership()
 	}
 	if r.g.Role().Ready {
-		r.reconcile()
 		r.lookAtLag(after)
 		r.noteBacklog()
-		r.giveBack()
 	}
 	if r.detours != nil && r.g.Role().Leading {
 		r.tickDetours()

@@ -35,34 +35,6 @@ func (r *replicated) hasRoom(n kafkaproto.NodeID) bool {
 	return r.p.log.Config().Internal || !r.e.isFull(n)
 }
 
-// wayTicks lies between two tries to make way: the time that an election takes.
-// It holds 13 round trips of 150 ms, and a transfer of leadership takes three.
-const wayTicks = 20
-
-// makeWay hands over when this broker's disk takes no records and another's does: clients would be refused
-// here although the partition can go on. The caller holds mu and leads.
-func (r *replicated) makeWay() {
-	blocked := r.g.Blocked() != nil
-	if !blocked && (r.p.log.Config().Internal || !r.e.Full()) || r.ticks < r.wayAt {
-		return
-	}
-	// A transfer would pass on entries that cannot commit, possibly to a leader that has just resigned. This leader
-	// resigns instead (shortage.go), unless nobody could be elected while both abstain.
-	if !blocked && !r.g.Role().Ready && r.shortage.starving.Load() && r.hasMedianSuccessor(1) {
-		return
-	}
-	to := r.successor()
-	if to == 0 || !r.hasRoom(r.nodes[to]) {
-		return
-	}
-	r.wayAt = r.ticks + wayTicks
-	if blocked {
-		r.g.Yield(to)
-	} else {
-		r.g.TransferLeader(to)
-	}
-}
-
 // unsettled is what a leader has written since anything was committed.
 type unsettled struct {
 	bytes int64

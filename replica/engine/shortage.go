@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/headroom"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
 
 // Whatever frees space must commit first: a new leader's no-op, a log start, a pointer, a marker, a dead letter. None of
@@ -47,8 +48,8 @@ func (p *Partition) evicts() bool {
 // lacksSpace reports whether this replica may be unable to catch up until it deletes records.
 func (r *replicated) lacksSpace() bool { return r.shortage.snapshotFailed || r.e.Full() }
 
-// resignIfStarved gives up the leadership, and with it the uncommitted records, if they have not moved for starvedTicks.
-func (r *replicated) resignIfStarved() {
+// tickStarvation counts the ticks for which a leader's uncommitted records have not moved for lack of space.
+func (r *replicated) tickStarvation() {
 	s := &r.shortage
 	// A leader starves while it has entries that wait for a majority with free space.
 	starved := r.g.Role().Leading && !r.managed && r.g.Applied() < r.g.Tail() && r.survey(headroom.Records, noCredit+1).blocksQuorum
@@ -60,27 +61,20 @@ func (r *replicated) resignIfStarved() {
 	if s.ticks++; matched != s.matched {
 		s.ticks, s.matched = 0, matched
 	}
-	slow := int(syncsPerWrite * time.Duration(r.e.disk.syncTime.Load()) / tickEvery)
-	if s.ticks >= starvedTicks+slow && r.hasMedianSuccessor(0) && r.g.Resign() {
-		s.ticks = 0
-		r.e.log.Warn("resigning the leadership because no majority has disk space for the uncommitted records; "+
-			"the next leader may discard them; free some disk space", "partition", r.p.tp.String(),
-			"high_watermark", int64(r.p.HighWatermark()), "end", int64(r.p.LogEnd()))
-	}
 }
 
-// hasMedianSuccessor reports whether an election without this leader is worth trying. A ready leader serves reads, so
-// it gives way only if the voter with the median log is sure to be running and able to vote. A majority must
-// remain without spare more voters.
-func (r *replicated) hasMedianSuccessor(spare int) bool {
-	conf, running := r.g.Conf(), 0
-	for _, id := range conf.Voters {
-		if node, known := r.nodes[id]; known && id != r.self && !r.followers.get(id).unfit && r.e.lives(node) && r.e.canVote(node) {
-			running++
-		}
-	}
-	n := len(conf.Voters)
-	return running-spare > n/2 && (!r.g.Role().Ready || running == n-1 && n%2 == 1 && len(conf.VotersOutgoing) == 0)
+// isStarved reports whether they have waited for starvedTicks, beyond the time that a write takes.
+func (r *replicated) isStarved() bool {
+	return r.shortage.ticks >= starvedTicks+int(syncsPerWrite*time.Duration(r.e.disk.syncTime.Load())/tickEvery)
+}
+
+// resignStarved gives up the leadership, and with it the uncommitted records.
+func (r *replicated) resignStarved() {
+	r.g.Resign()
+	r.shortage.ticks = 0
+	r.e.log.Warn("resigning the leadership because no majority has disk space for the uncommitted records; "+
+		"the next leader may discard them; free some disk space", "partition", r.p.tp.String(), "reason", string(leadership.Starved),
+		"high_watermark", int64(r.p.HighWatermark()), "end", int64(r.p.LogEnd()))
 }
 
 // canVote reports false for a full broker that does not report its free space. Its release holds back votes until it has

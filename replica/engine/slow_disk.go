@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/replica/group"
 )
 
 // A leader admits writes at the rate of its own disk, so one bad volume would hold back a majority that is well. The disk
@@ -54,43 +53,21 @@ func (e *Engine) tickSlowDisk() {
 	}
 }
 
-// leaveSlowDisk requires a commit that this replica has not synced, which proves that a majority works without this
-// disk. The caller holds mu and leads.
-func (r *replicated) leaveSlowDisk() {
-	e := r.e
-	hung := e.disk.hung.Load()
-	if !hung && !e.DiskSlow() {
+// tickLeftSlowDisk removes the mark of a transfer that has failed, once the disk has recovered. The caller holds mu and leads.
+func (r *replicated) tickLeftSlowDisk() {
+	if !r.e.disk.hung.Load() && !r.e.DiskSlow() {
 		r.leftSlowDisk.Store(false)
-		return
-	}
-	if r.leftSlowDisk.Load() { // The transfer may fail, and only a tick removes the mark then.
+	} else if r.leftSlowDisk.Load() {
 		r.quiescence.prolong()
 	}
+}
 
+// trailsCommit reports a commit that this replica has not synced, which proves that a majority works without this disk.
+// The caller holds mu and leads.
+func (r *replicated) trailsCommit() bool {
 	committed := r.g.Commit()
-	if !e.DiskSlow() { // Volumes that hung together do not recover at the same instant, and a stall is reported for up to a second longer.
+	if !r.e.DiskSlow() { // Volumes that hung together do not recover at the same instant, and a stall is reported for up to a second longer.
 		committed = min(committed, r.commits[len(r.commits)-1].index)
 	}
-
-	trails := committed > r.progressOf(r.self).Match
-	if !trails || r.ticks < r.wayAt || r.firstReady(r.target, r.mayReturnTo) == 0 {
-		return
-	}
-
-	if hung {
-		e.noteSlowDisk()
-	}
-	r.wayAt = r.ticks + wayTicks
-	e.inTurn(r, func(g *group.Group) bool {
-		if !g.Role().Leading {
-			return false
-		}
-
-		to := r.firstReady(r.target, r.mayReturnTo)
-		if to != 0 {
-			r.setLeftSlowDisk(true)
-			g.TransferLeader(to)
-		}
-		return to != 0
-	})
+	return committed > r.progressOf(r.self).Match
 }

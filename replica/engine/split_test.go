@@ -99,6 +99,7 @@ func TestSplitVoteRepeatedFailovers(t *testing.T) {
 			f.isolate(1, false)
 			time.Sleep(3 * time.Second)
 			if f.leader() == p {
+				f.allUp()
 				f.brokers[p.Leadership().Leader-1].engine.Elect(t.Context(), []Election{{partitionID(1), 1}})
 			}
 			if f.leader() != f.at(1) {

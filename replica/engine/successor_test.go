@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
 
 // succession is a partition that broker 1 leads. No transfer completes: the test only notes the first chosen successor.
@@ -103,9 +104,10 @@ var causes = map[string]struct {
 		s.hearFollowers()
 		s.p.log.MarkCorrupt(errors.New("damaged by the test"))
 	}},
-	"election": {tolerates: []string{"rejoining", "stopping", "down"}, begin: func(s *succession) {
+	"election": {tolerates: []string{"rejoining"}, begin: func(s *succession) {
 		s.e.Elect(s.t.Context(), []Election{{Partition: s.p.ID(), To: 2}})
 	}},
+	"failed_link": {tolerates: []string{"rejoining"}, begin: func(s *succession) { s.e.Transfer(s.p.ID(), 2) }},
 	"shutdown": {otherwise: 3, tolerates: []string{"rejoining"}, begin: func(s *succession) {
 		s.hearFollowers()
 		s.e.PrepareStop()
@@ -149,6 +151,12 @@ func TestSuccessors(t *testing.T) {
 					synctest.Wait()
 					cause.begin(s)
 					s.expect(want)
+
+					for reason, n := range s.e.Transfers() {
+						if (n > 0) != (reason == causeName && want != 0) {
+							t.Errorf("%d transfers have the reason %s", n, reason)
+						}
+					}
 				})
 			})
 		}
@@ -171,4 +179,36 @@ func TestLeaderStaysWithoutACause(t *testing.T) {
 		s.write()
 		s.expect(0)
 	})
+}
+
+func TestEveryTransferTakesATurn(t *testing.T) {
+	for name, cause := range causes {
+		if name == "offline" {
+			continue
+		}
+
+		t.Run(name, func(t *testing.T) {
+			withSuccession(t, func(s *succession) {
+				s.e.turns.Lock()
+				for range 20 * leadership.TurnsAtOnce { // These groups never run, so each holds its turn until that expires.
+					s.e.turns.queue.Ask(&replicated{e: &Engine{}})
+				}
+				s.e.turns.Unlock()
+
+				began := time.Now()
+				ended := make(chan struct{})
+				go func() {
+					defer close(ended)
+					cause.begin(s)
+				}()
+				for s.chosen.Load() == 0 && time.Since(began) < time.Minute {
+					time.Sleep(tickEvery)
+				}
+				if took := time.Since(began); s.chosen.Load() != 2 || took < 15*time.Second {
+					t.Errorf("broker %d was told to lead after %s", s.chosen.Load(), took)
+				}
+				<-ended
+			})
+		})
+	}
 }

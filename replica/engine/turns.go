@@ -1,116 +1,64 @@
 package engine
 
 import (
+	"iter"
 	"sync"
-	"time"
 
 	"github.com/sluicelog/sluice/replica/group"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
 
-// turns has partitions change their leader a few at a time. A partition takes no writes between the old leader's
-// last and the new one's first, which is three syncs and some messages; where hundreds change at once, each of them
-// waits for the processors and disks that all others need for it.
-//
-//	HandOver, Elect, giveBack ──► waiting ──► under way ──► another is known to lead, or raft has given it up
+// turns paces and counts the broker's leadership transfers. Its lock may be taken under a group's lock.
 type turns struct {
 	sync.Mutex
-	all     map[*replicated]int // those that wait (awaits), and the tick at which each one's turn began
-	waiting []turn
-	tick    int
+	queue  leadership.Turns[*replicated]
+	counts map[leadership.Reason]uint64
 }
 
-// turn is a group that is to hand over. begin tells whether it does.
-type turn struct {
-	r     *replicated
-	begin func(*group.Group) bool
-}
+// inTurn calls the group's useTurn when its turn comes. It does nothing if the group awaits a turn or has one.
+func (e *Engine) inTurn(r *replicated) { e.changeTurns(func() bool { return e.turns.queue.Ask(r) }) }
 
-const (
-	// turnsAtOnce is how many partitions change their leader at the same time, and one in turnsShare of those that
-	// wait besides: a broker that stops has only so long.
-	turnsAtOnce = 16
-	turnsShare  = 100
-	// turnsRoundTrip is the distance to the nearest broker for which another turnsAtOnce are allowed. A transfer spends up to three round
-	// trips on the wire, where it needs neither a processor nor a disk.
-	turnsRoundTrip = 10 * time.Millisecond
-	// turnTicks is when raft has given up a transfer.
-	// A transfer takes up to three round trips, which fit twice at 150 ms.
-	turnTicks = 10
-	awaits    = -1
-)
+func (e *Engine) endTurn(r *replicated) { e.changeTurns(func() bool { return e.turns.queue.End(r) }) }
 
-// inTurn calls begin with the group when it is its turn to hand over; false when it waits for that already.
-func (e *Engine) inTurn(r *replicated, begin func(*group.Group) bool) bool {
-	t := &e.turns
-	t.Lock()
-	if _, ok := t.all[r]; ok {
-		t.Unlock()
-		return false
+func (e *Engine) tickTurns() { e.changeTurns(e.turns.queue.Tick) }
+
+// changeTurns calls change under the lock. If that returns true, it begins the turns that the limit now allows.
+func (e *Engine) changeTurns(change func() bool) {
+	var begun []*replicated
+	e.turns.Lock()
+	if change() {
+		begun = e.turns.queue.Next(e.distances.nearest())
 	}
-	if t.all == nil {
-		t.all = make(map[*replicated]int)
-	}
-	t.all[r] = awaits
-	t.waiting = append(t.waiting, turn{r, begin})
-	t.Unlock()
-	e.nextTurns()
-	return true
-}
+	e.turns.Unlock()
 
-// nextTurns begins as many as there is room for. A group's lock may be held.
-func (e *Engine) nextTurns() {
-	atOnce := turnsAtOnce * (1 + int(e.distances.nearest()/turnsRoundTrip))
-	for _, x := range e.turns.next(atOnce) {
-		x.r.do(func(g *group.Group) {
-			if !x.begin(g) {
-				e.endTurn(x.r)
+	for _, r := range begun {
+		r.do(func(*group.Group) {
+			if !r.useTurn() {
+				e.endTurn(r)
 			}
 		})
 	}
 }
 
-func (t *turns) next(atOnce int) []turn {
+func (t *turns) count(reason leadership.Reason) {
 	t.Lock()
 	defer t.Unlock()
-	n := max(0, min(len(t.waiting), atOnce+len(t.waiting)/turnsShare-(len(t.all)-len(t.waiting))))
-	begun := t.waiting[:n:n]
-	if t.waiting = t.waiting[n:]; len(t.waiting) == 0 {
-		t.waiting = nil
+	if t.counts == nil {
+		t.counts = make(map[leadership.Reason]uint64)
 	}
-	for _, x := range begun {
-		t.all[x.r] = t.tick
-	}
-	return begun
+	t.counts[reason]++
 }
 
-// endTurn has the next one begin. A group's lock may be held.
-func (e *Engine) endTurn(r *replicated) {
-	t := &e.turns
-	t.Lock()
-	at, ok := t.all[r]
-	if ok = ok && at != awaits; ok {
-		delete(t.all, r)
-	}
-	t.Unlock()
-	if ok {
-		e.nextTurns()
-	}
-}
-
-// tickTurns ends what takes too long.
-func (e *Engine) tickTurns() {
-	t := &e.turns
-	t.Lock()
-	t.tick++
-	n := len(t.all)
-	for r, at := range t.all {
-		if at != awaits && t.tick-at > turnTicks {
-			delete(t.all, r)
+// Transfers returns, for each reason, how often a leader on this broker has begun to give way.
+func (e *Engine) Transfers() iter.Seq2[string, uint64] {
+	return func(yield func(string, uint64) bool) {
+		for reason := range leadership.Reasons() {
+			e.turns.Lock()
+			n := e.turns.counts[reason]
+			e.turns.Unlock()
+			if !yield(string(reason), n) {
+				return
+			}
 		}
-	}
-	n -= len(t.all)
-	t.Unlock()
-	if n > 0 {
-		e.nextTurns()
 	}
 }

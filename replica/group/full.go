@@ -75,12 +75,17 @@ func (g *Group) Resign() bool {
 	return true
 }
 
+// CanResign reports whether all of Raft's state is stored, apart from the blocked entries.
+func (g *Group) CanResign() bool {
+	st := g.rn.BasicStatus()
+	return g.last <= g.durable && g.ConfDurable() && st.Term == g.hard.Term && st.Vote == g.hard.Vote &&
+		g.staged == nil && g.Excluded() == 0 && len(g.proposed) == 0 && g.log.Offline() == nil
+}
+
 // restart replaces the RawNode by one that knows only what is stored. It reports false if more than the blocked entries
 // would be lost.
 func (g *Group) restart() bool {
-	st := g.rn.BasicStatus()
-	if g.last > g.durable || !g.ConfDurable() || st.Term != g.hard.Term || st.Vote != g.hard.Vote ||
-		g.staged != nil || g.Excluded() != 0 || len(g.proposed) > 0 || g.log.Offline() != nil {
+	if !g.CanResign() {
 		return false
 	}
 	rn, err := g.newRawNode()

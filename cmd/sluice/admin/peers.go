@@ -59,6 +59,9 @@ func (c *collector) collectPeers(s *sink) {
 	s.set("kafka_server_replicamanager_isrexpands_total", float64(r.expands.Load()))
 	s.summary("kafka_controller_controllerstats_leaderelectionrateandtimems", uint64(r.elections.Load()),
 		float64(r.elected.Load())/float64(time.Millisecond))
+	for reason, n := range c.Broker.Engine.Transfers() {
+		s.set("sluice_leadership_transfers_total", float64(n), reason)
+	}
 	var in, out int64
 	if c.Peers != nil {
 		for _, p := range c.Peers() {

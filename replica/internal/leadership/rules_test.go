@@ -1,0 +1,154 @@
+package leadership
+
+import (
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// healthy returns the facts of a leader that is the last of three replicas, and has no reason to give way.
+func healthy() *Facts {
+	f := &Facts{Ready: true, Placed: true, Rebalances: true, Position: 2, Voters: 3, RequestedNode: 2}
+	for id := uint64(2); id <= 3; id++ {
+		f.Replicas = append(f.Replicas, Replica{
+			ID: id, Node: kafkaproto.NodeID(id), Voter: true, Match: 10, CaughtUp: true, InSync: true, Active: true, Up: true,
+		})
+	}
+	return f
+}
+
+var causes = map[Reason]func(*Facts){
+	Offline:      func(f *Facts) { f.Offline = true },
+	Election:     func(f *Facts) { f.Request = Election },
+	FailedLink:   func(f *Facts) { f.Request = FailedLink },
+	Shutdown:     func(f *Facts) { f.Stopping = true },
+	Starved:      func(f *Facts) { f.Starved = true },
+	WriteBlocked: func(f *Facts) { f.Blocked = true },
+	DiskFull:     func(f *Facts) { f.Full = true },
+	DiskSlow:     func(f *Facts) { f.Slow, f.Trails = true, true },
+	Reassignment: func(f *Facts) { f.Leaving = true },
+	Preferred:    func(f *Facts) { f.Settled = true },
+}
+
+func TestMostUrgentReasonDecides(t *testing.T) {
+	f := healthy()
+	if d := Decide(f); d != (Decision{}) {
+		t.Fatalf("a healthy leader: %+v", d)
+	}
+
+	for _, want := range slices.Backward([]Decision{
+		{Yield, Offline, 2}, {Transfer, Election, 2}, {Transfer, FailedLink, 2}, {Transfer, Shutdown, 2}, {Resign, Starved, 0},
+		{Yield, WriteBlocked, 2}, {Transfer, DiskFull, 2}, {Transfer, DiskSlow, 2}, {Transfer, Reassignment, 2}, {Transfer, Preferred, 2},
+	}) {
+		causes[want.Reason](f)
+		if got := Decide(f); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestObstacles(t *testing.T) {
+	mustLeave := []Reason{Offline, Shutdown, Reassignment}
+	disk := []Reason{WriteBlocked, DiskFull}
+	requests := []Reason{Election, FailedLink}
+	automatic := []Reason{DiskSlow, Preferred}
+
+	for name, c := range map[string]struct {
+		add         func(*Replica)
+		toleratedBy []Reason
+	}{
+		"leaving":   {add: func(r *Replica) { r.Leaving = true }},
+		"learner":   {add: func(r *Replica) { r.Voter = false }},
+		"offline":   {add: func(r *Replica) { r.Offline = true }},
+		"down":      {add: func(r *Replica) { r.Up, r.Down = false, true }},
+		"stopping":  {add: func(r *Replica) { r.Stopping = true }},
+		"full":      {func(r *Replica) { r.Full = true }, mustLeave},
+		"lagging":   {func(r *Replica) { r.CaughtUp = false }, slices.Concat(mustLeave, disk)},
+		"silent":    {func(r *Replica) { r.Active = false }, slices.Concat(requests, automatic)},
+		"rejoining": {func(r *Replica) { r.Rejoining = true }, slices.Concat(mustLeave, disk, requests)},
+		"unknown":   {func(r *Replica) { r.Up = false }, slices.Concat(mustLeave, disk, requests)},
+	} {
+		for _, reason := range slices.Concat(mustLeave, disk, requests, automatic) {
+			f := healthy()
+			f.Replicas, f.Position = f.Replicas[:1], 1
+			causes[reason](f)
+			c.add(&f.Replicas[0])
+
+			if got, want := Decide(f).Reason == reason, slices.Contains(c.toleratedBy, reason); got != want {
+				t.Errorf("%s, with a %s replica: gives way is %t", reason, name, got)
+			}
+		}
+	}
+}
+
+func TestBestSuccessor(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(f *Facts, preferred, other *Replica)
+		want   uint64
+	}{
+		"equal":               {func(*Facts, *Replica, *Replica) {}, 2},
+		"more entries":        {func(_ *Facts, _, other *Replica) { other.Match++ }, 3},
+		"ranked":              {func(f *Facts, _, other *Replica) { f.Ranked, other.Match = true, 11 }, 2},
+		"space before length": {func(_ *Facts, _, other *Replica) { other.Full, other.Match = true, 11 }, 2},
+		"both lag":            {func(_ *Facts, a, b *Replica) { a.CaughtUp, b.CaughtUp, a.Match = false, false, 9 }, 3},
+	} {
+		f := healthy()
+		f.Stopping = true
+		c.change(f, &f.Replicas[0], &f.Replicas[1])
+		if got := Decide(f).Successor; got != c.want {
+			t.Errorf("%s: the successor is %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestStarvedLeaderResignsOnlyIfTheMedianVoterRuns(t *testing.T) {
+	for name, change := range map[string]func(*Facts){
+		"unknown":      func(f *Facts) { f.Replicas[0].Up = false },
+		"stopping":     func(f *Facts) { f.Replicas[0].Stopping = true },
+		"offline":      func(f *Facts) { f.Replicas[0].Offline = true },
+		"no vote":      func(f *Facts) { f.Replicas[0].WithholdsVote = true },
+		"a lost voter": func(f *Facts) { f.Voters++ },
+		"joint":        func(f *Facts) { f.Joint = true },
+	} {
+		f := healthy()
+		f.Starved = true
+		change(f)
+		if d := Decide(f); d.Action != Stay {
+			t.Errorf("%s: %+v", name, d)
+		}
+	}
+}
+
+func TestDecisionsKeepTheInvariants(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		f := rapid.Make[Facts]().Draw(t, "facts")
+		f.Position = rapid.IntRange(0, len(f.Replicas)).Draw(t, "position")
+		f.Request = rapid.SampledFrom([]Reason{"", Election, FailedLink}).Draw(t, "request")
+		f.RequestedNode = 1
+		for i := range f.Replicas {
+			f.Replicas[i].ID, f.Replicas[i].Node = uint64(i+1), kafkaproto.NodeID(i+1)
+		}
+
+		d := Decide(&f)
+		if d.Action != Stay && !f.NeedsReplicas() {
+			t.Fatalf("%+v depends on replicas that the engine would not collect", d)
+		}
+		if d.Successor == 0 {
+			return
+		}
+
+		r := f.Replicas[d.Successor-1]
+		if r.Leaving || !r.Voter || r.Offline || r.Down || r.Stopping {
+			t.Fatalf("L2: %+v chooses %+v", d, r)
+		}
+		if !r.CaughtUp && slices.Contains([]Reason{Election, FailedLink, DiskSlow, Preferred}, d.Reason) {
+			t.Fatalf("L3: %+v chooses %+v", d, r)
+		}
+		if d.Reason == Preferred && int(d.Successor) > f.Position {
+			t.Fatalf("L4: %+v moves back from position %d", d, f.Position)
+		}
+	})
+}
