@@ -74,7 +74,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age bench-readme diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-libraries race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age bench-readme diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -88,7 +88,7 @@ run: build ## a broker on localhost:9092 that keeps its data
 
 # Most tests and commands have small heaps, so the garbage collector would run all the time. In chaos, compat, drill and
 # limits, brokers keep the default.
-test test-rest race cluster verify darwin e2e upgrade: export GOGC ?= 400
+test test-rest race race-libraries cluster verify darwin e2e upgrade: export GOGC ?= 400
 TEST_FLAGS = -p $(TEST_JOBS) $(if $(FULL),,-short)
 
 test: build ## the tests of the libraries and the request path, then the main job on three brokers (FULL=1 for all seeds)
@@ -165,12 +165,16 @@ RACE_PACKAGES = $(shell $(GO) list -f '$(WITH_IMPORTS)' ./... | grep -E '$(RACE_
 RACE_TEST := $(TEST) -race -timeout 25m
 
 # By default, each test binary sleeps for a second before it exits.
-race: export GORACE ?= atexit_sleep_ms=0
-race race-build: export CGO_ENABLED := 1
+race race-libraries: export GORACE ?= atexit_sleep_ms=0
+race race-libraries race-build: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler; CORE=1 omits front ends and features)
 	@$(RACE_TEST) -short -skip '^($(RACE_SKIP))$$' $(RACE_PACKAGES); status=$$?; \
 	$(RACE_TEST) -tags $(TAG),invariants ./kafkaproto/batch || status=1; \
 	$(if $(RACE_SAMPLE_PACKAGES),$(RACE_TEST) -count=1 -run '$(RACE_SAMPLE)' -skip OnBinary $(RACE_SAMPLE_PACKAGES) &&) exit $$status
+
+race-libraries: RACE_SKIPPED += compat/large.txt
+race-libraries: ## the part of make race that CI runs: log and replica, without their largest tests
+	@$(RACE_TEST) -short -skip '^($(RACE_SKIP))$$' $(shell $(GO) list ./log/... ./replica/... | grep -vE '$(RACE_OMITTED)')
 
 race-build: ## only compile what make race needs
 	@$(GO) list -export -deps -test -tags $(TAG) -race $(RACE_PACKAGES) $(RACE_SAMPLE_PACKAGES) >/dev/null
