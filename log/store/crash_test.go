@@ -116,11 +116,19 @@ func (r *crashRun) step() {
 	}
 }
 
+// buffers reports whether a log may hold unacknowledged appends in memory, which a kill loses.
+func (r *crashRun) buffers(i int) bool {
+	l := r.logs[i]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return r.strict[i] && l.usesWAL() && l.mu.tail.streak == busyAppends
+}
+
 func (r *crashRun) crash(kind vfs.CrashKind, what string) {
 	least := make([]int64, len(r.logs))
 	for i := range r.logs {
 		least[i] = r.acked[i].Load()
-		if kind == vfs.KillCrash {
+		if kind == vfs.KillCrash && !r.buffers(i) {
 			least[i] = int64(len(r.wrote[i]))
 		}
 	}
