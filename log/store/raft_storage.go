@@ -294,9 +294,25 @@ func (l *Log) startOfEntry(g *journal.GroupState, index uint64) (kafkaproto.Offs
 	return off, err
 }
 
-// Snapshot stands for everything that is committed: metadata and a reference to files. It is not
-// available while a committed configuration change waits to be applied.
+// Snapshot is snapshot for Raft, which panics on any error but ErrSnapshotTemporarilyUnavailable. As in Entries, the log
+// then goes offline, so that only its group stops.
 func (s *RaftStorage) Snapshot() (pb.Snapshot, error) {
+	first := s.l.raft.view.Load().FirstIndex()
+	snap, err := s.snapshot()
+	if err == nil || errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
+		return snap, err
+	}
+	if s.l.raft.view.Load().FirstIndex() != first { // retention or compaction has removed segments meanwhile
+		return pb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+	}
+
+	s.l.goOffline(err)
+	return pb.Snapshot{}, err
+}
+
+// snapshot stands for everything that is committed: metadata and a reference to files. It is not
+// available while a committed configuration change waits to be applied.
+func (s *RaftStorage) snapshot() (pb.Snapshot, error) {
 	s.l.mu.Lock() // Export calls this during appends
 	g := s.l.raft.view.Load()
 	start := s.l.StartOffset() // before the commit index, so that it is not a later entry's

@@ -240,7 +240,7 @@ func (l *Log) export() (*Export, error) {
 	if !l.raft.on.Load() {
 		return nil, fmt.Errorf("export %s: it is in single-replica mode", l.tp)
 	}
-	snap, err := l.RaftStorage().Snapshot()
+	snap, err := l.RaftStorage().snapshot()
 	if err != nil {
 		return nil, err
 	}
