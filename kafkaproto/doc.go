@@ -20,6 +20,7 @@
 //	kafkaproto/remotestorage  the RemoteStorage API
 //	kafkaproto/restore   the RestoreCluster API
 //	kafkaproto/server    listeners and connections
+//	kafkaproto/spelling  the edit distance of names
 //	kafkaproto/task      goroutines with an owner
 //	kafkaproto/testcert  CAs and certificates for tests
 //	kafkaproto/textfile  the text of the files that people save

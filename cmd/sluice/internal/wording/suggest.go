@@ -3,7 +3,7 @@ package wording
 import (
 	"fmt"
 
-	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/spelling"
 )
 
 // maxCompared bounds the length of a name, because a comparison takes quadratic time.
@@ -27,7 +27,7 @@ func Nearest(name string, known []string) string {
 		if max(len(name)-len(k), len(k)-len(name)) >= least {
 			continue
 		}
-		if d := config.Edits(name, k); d < least {
+		if d := spelling.Edits(name, k); d < least {
 			best, least = k, d
 		}
 	}

@@ -1,10 +1,6 @@
 package wording
 
-import (
-	"testing"
-
-	"github.com/sluicelog/sluice/controller/config"
-)
+import "testing"
 
 func TestNearest(t *testing.T) {
 	known := []string{"topic", "produce", "consume", "group", "a"}
@@ -15,8 +11,5 @@ func TestNearest(t *testing.T) {
 		if got := Nearest(name, known); got != want {
 			t.Errorf("%q: got %q, want %q", name, got, want)
 		}
-	}
-	if d := config.Edits("kitten", "sitting"); d != 3 {
-		t.Errorf("kitten to sitting takes %d edits, want 3", d)
 	}
 }
