@@ -14,13 +14,14 @@ import (
 // auto.offset.reset=latest would skip the records that are written before a member finds the partition.
 //
 // The evidence is the topic's partition count while members subscribed to it. From feature level 13 each commit stores
-// that count. Until a group has such a commit, the coordinator remembers the count while the group has members.
+// that count. Until a group has such a commit, the coordinator remembers the count while the group has members. It adds
+// the count to earlier commits at the finalization.
 //
 //	a member commits partition 0 of 2    stored: 0, with the count 2
 //	the topic grows to 4                 OffsetFetch returns offset 0 for partitions 2 and 3, and writes nothing
 //	any commit in that topic             also stores offset 0 for partitions 2 and 3, and the count 4
 //
-// A group without members gives no evidence, so tools and consumers that assign partitions themselves are unaffected.
+// A group that never had members gives no evidence, so tools and consumers that assign partitions themselves are unaffected.
 
 // offerMs is how long a group without commits in a topic is given offset 0, from the first time. It covers the rebalances
 // before a first commit. A group that never commits would otherwise repeat the partition after every rebalance.
@@ -181,9 +182,33 @@ func (m *Machine) storeAdded(group, topic string, id kafkaproto.TopicID) (count 
 	return count
 }
 
-// keepDeleted stores a partition count again if a deletion has removed all offsets that had it. The deleted partitions
-// would otherwise look added.
-func (m *Machine) keepDeleted(group, topic string, id kafkaproto.TopicID, count int32) {
+// countEarlierCommits stores a partition count for each topic whose offsets have none, in the groups that have had members.
+// Partitions that a stopped group may have read without a commit are below that count, so they are not repeated.
+func (m *Machine) countEarlierCommits() {
+	if m.cluster.o.Image().FeatureLevel() < feature.Level13 {
+		return
+	}
+
+	topics := m.env.Topics()
+	for _, group := range m.sortedGroups() {
+		if g := m.find(group); g == nil || g.Summary().ProtocolType == "" {
+			continue
+		}
+
+		keys := slices.CompactFunc(m.offsets.Keys(group, ""), func(a, b offsets.Key) bool { return a.Topic == b.Topic })
+		for _, key := range keys {
+			id, count, exists := topics.Topic(key.Topic)
+			first := m.offsets.Committed(key)
+			if exists && first != nil && !first.Mirrored {
+				m.keepCount(group, key.Topic, id, cmp.Or(m.growthOf(group, key.Topic, id).known, count))
+			}
+		}
+	}
+}
+
+// keepCount rewrites one offset with a partition count, unless an offset has it. After a deletion has removed all that
+// had it, the deleted partitions would otherwise look added.
+func (m *Machine) keepCount(group, topic string, id kafkaproto.TopicID, count int32) {
 	if m.offsets.KnownPartitions(group, topic, id) >= count {
 		return
 	}

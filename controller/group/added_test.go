@@ -245,6 +245,35 @@ func TestAddedPartitionsBeforeTheFinalization(t *testing.T) {
 	}
 }
 
+// A group that has not committed since the finalization is covered from the next check for expired offsets.
+func TestAddedPartitionsOfAnEarlierLevel(t *testing.T) {
+	for _, protocol := range []shard.Type{shard.Classic, shard.Consumer} {
+		for hadMembers, want := range map[bool]kafkaproto.Offset{true: 0, false: -1} {
+			r := &growingRig{shardRig: newShardRig(t, feature.Level12, nil), protocol: protocol}
+			if hadMembers {
+				r.start()
+			}
+			r.commit(3, 7)
+			if hadMembers {
+				r.stop()
+			}
+
+			r.grow(5) // The group may have read this partition without a commit.
+			r.execute(meta.UpdateFeatures{Updates: []meta.FeatureUpdate{{Name: feature.Name, Level: int16(feature.Level13), Type: meta.FeatureUpgrade}}})
+			r.advance(DefaultConfig().RetentionCheckMs)
+			r.grow(6)
+			r.failOver()
+			r.want(7, -1, want, -1)
+
+			written := len(r.log)
+			r.advance(DefaultConfig().RetentionCheckMs)
+			if len(r.log) != written {
+				t.Errorf("%s: the second check wrote %d records", protocol, len(r.log)-written)
+			}
+		}
+	}
+}
+
 func TestMonitoringDoesNotUseUpAnOffer(t *testing.T) {
 	r := &growingRig{shardRig: newShardRig(t, feature.Level13, nil), protocol: shard.Classic}
 	r.start()

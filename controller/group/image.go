@@ -5,8 +5,10 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // ImageTopics gives the topics of an image.
@@ -38,8 +40,18 @@ func (i imageTopics) TopicName(id kafkaproto.TopicID) (string, bool) {
 	return t.Name, true
 }
 
-// ImageChanged removes the offsets of topics that the newer image has deleted. It does not wait.
+// ImageChanged removes the offsets of topics that the newer image has deleted, and follows a finalization. It does not wait.
 func (s *Service) ImageChanged(old, new *meta.Image) {
+	if old.FeatureLevel() < feature.Level13 && new.FeatureLevel() >= feature.Level13 {
+		count := stepInput(func(m *Machine, to coord.Ticket) {
+			m.countEarlierCommits()
+			m.env.Out.Reply(to, nil)
+		})
+		for p := range s.partitions() {
+			s.rt.Submit(p, count, func(any, error) {}) // cleanUp repeats it
+		}
+	}
+
 	deleted := make(map[string]kafkaproto.TopicID)
 	for _, c := range meta.TopicChanges(old, new) {
 		if c.New == nil {

@@ -270,7 +270,7 @@ func (m *Machine) deleteOffsets(to coord.Ticket, in *deleteOffsetsInput) {
 				m.offsets.Write(k, nil, nil)
 			}
 		}
-		m.keepDeleted(in.group, t.topic, t.topicID, count)
+		m.keepCount(in.group, t.topic, t.topicID, count)
 	}
 	if m.find(in.group) == nil { // It had only offsets. As in Kafka, it stays until cleanUp or DeleteGroups.
 		m.classic.KeepEmpty(in.group)
@@ -324,6 +324,7 @@ func (m *Machine) cleanUp() {
 		}
 	}
 	m.future.Sweep()
+	m.countEarlierCommits() // in case the finalization found this partition without a coordinator
 	m.recheck = slices.AppendSeq(m.recheck, maps.Keys(m.sighted)) // a group can end without a record
 	if len(expired) > 0 && m.onExpiry != nil {
 		m.onExpiry(expired)
