@@ -54,7 +54,14 @@ func TestCordon(t *testing.T) {
 			t.Errorf("reassignment to the cordoned broker: %v", err)
 		}
 		noError(t, reassign("orders", 3, 2, 1))
+		if created, err := admin.CreateTopic(t.Context(), 1, -1, nil, "unset"); err != nil || created.ReplicationFactor != 2 {
+			t.Errorf("the default on two uncordoned brokers: %+v, %v", created, err)
+		}
 		s.alter("", "cordoned.log.dirs")
 		noError(t, reassign("narrow", 1))
+		site.Poll(t, "the third replica", func() bool {
+			topics, err = admin.ListTopics(t.Context(), "unset")
+			return err == nil && len(topics["unset"].Partitions[0].ISR) == 3
+		})
 	})
 }

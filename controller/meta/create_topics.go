@@ -197,7 +197,7 @@ func (e *execution) replication(t NewTopic, internal bool) (int, error) {
 			"Replication factor must be larger than 0, or -1 to use the default value.")
 	}
 	if want == -1 {
-		want = e.image.DefaultReplication(e.env.Static)
+		want = e.newReplication()
 		if len(e.image.nodes) == 1 { // Beside dedicated controllers, the other brokers may not have joined yet.
 			want = 1
 		}

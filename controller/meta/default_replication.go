@@ -22,6 +22,23 @@ func (i *Image) DefaultReplication(controller *config.Static) int {
 	return i.configuredReplication(controller, safeReplication)
 }
 
+// newReplication is DefaultReplication for a topic that is created now. If a cordon leaves two brokers and no setting
+// asks for more, the topic begins with two replicas and is provisional. It never begins with one because of a cordon.
+func (e *execution) newReplication() int {
+	brokers := e.image.Brokers()
+	open := 0
+	for _, n := range brokers {
+		if !e.image.cordoned(n.ID) {
+			open++
+		}
+	}
+
+	if len(brokers) >= safeReplication && open == safeReplication-1 {
+		return e.image.configuredReplication(e.env.Static, open)
+	}
+	return e.image.DefaultReplication(e.env.Static)
+}
+
 func (i *Image) configuredReplication(controller *config.Static, unset int) int {
 	if factor, set := replicationIn(controller); set {
 		return factor

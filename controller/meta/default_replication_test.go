@@ -72,6 +72,36 @@ func TestThreeReplicasWhileABrokerIsDown(t *testing.T) {
 	}
 }
 
+func TestDefaultReplicationBesideACordonedBroker(t *testing.T) {
+	for name, c := range map[string]struct {
+		settings map[string]string
+		cordoned []string
+		want     int16 // -1 for a rejection
+	}{
+		"unset":        {cordoned: []string{"3"}, want: 2},
+		"set to 1":     {settings: map[string]string{config.ReplicationKey: "1"}, cordoned: []string{"3"}, want: 1},
+		"set to 3":     {settings: map[string]string{config.ReplicationKey: "3"}, cordoned: []string{"3"}, want: -1},
+		"two cordoned": {cordoned: []string{"2", "3"}, want: -1},
+	} {
+		m := newMachine(t, c.settings)
+		m.image = Empty()
+		m.env.BootstrapLevel = feature.Level13
+		m.do(t, InitCluster{ClusterID: "4L6g3nShT-eMCtK--X86sw"})
+		for id := range kafkaproto.NodeID(3) {
+			m.do(t, RegisterBroker{ID: id + 1, Directory: fmt.Sprint("dir", id), Features: featureRanges(feature.Newest())})
+		}
+		for _, id := range c.cordoned {
+			ops := []AlterOp{{Name: config.CordonKey, Value: new("*")}}
+			m.do(t, AlterConfigs{Resources: []AlterResource{{Type: ResourceBroker, Name: id, Ops: ops}}})
+		}
+
+		row := m.do(t, CreateTopics{Topics: []NewTopic{{Name: "t", Partitions: 1, Replication: -1}}}).(CreateTopicsResult).Topics[0]
+		if (row.Err != nil) != (c.want < 0) || (row.Err == nil && row.Replication != c.want) {
+			t.Errorf("%s: %+v, want %d replicas", name, row, c.want)
+		}
+	}
+}
+
 func TestTopicsOfAFormingCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		level    feature.Level
