@@ -212,8 +212,11 @@ func (p *partition) letterTopic(name string) (*meta.Topic, error) {
 	}
 }
 
+// createLetterTopic lifts the default retention, because a dead letter can be the only copy of its record.
 func (p *partition) createLetterTopic(name string) {
-	topic := meta.NewTopic{Name: name, Partitions: -1, Replication: -1, Config: []meta.ConfigValue{{Name: enableKey, Value: new("true")}}}
+	topic := meta.NewTopic{Name: name, Partitions: -1, Replication: -1, Config: []meta.ConfigValue{
+		{Name: enableKey, Value: new("true")}, {Name: "retention.ms", Value: new("-1")}, {Name: "retention.bytes", Value: new("-1")},
+	}}
 	p.s.o.Submit(meta.CreateTopics{Topics: []meta.NewTopic{topic}}, func(result meta.Result, err error) {
 		switch created, ok := result.(meta.CreateTopicsResult); {
 		case !ok || err != nil:

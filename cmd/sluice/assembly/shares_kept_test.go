@@ -72,6 +72,19 @@ func TestFailedJobsAreKeptUntilTheOperatorChooses(t *testing.T) {
 	}
 }
 
+// The dead letter is the only copy of a job that acked retention has deleted.
+func TestAutomaticDeadLetterTopicKeepsItsLetters(t *testing.T) {
+	runQueue(t, func(q *queue) {
+		q.set(meta.ResourceBroker, "", "errors.deadletterqueue.auto.create.topics.enable=true", "log.retention.ms=60000", "log.retention.bytes=1")
+		q.retainUntilAcked()
+		q.failTwoJobs()
+		q.settlesAt(3)
+		if start := q.Engine.Get("dlq.jobs", 0).LogStart(); start != 0 {
+			q.Errorf("the dead letters before offset %d are deleted", start)
+		}
+	}, withCopies...)
+}
+
 // Explicit settings, and groups that acked retention does not wait for, archive a failed job at once.
 func TestFailedJobsThatAreNotKept(t *testing.T) {
 	for name, c := range map[string]struct {
