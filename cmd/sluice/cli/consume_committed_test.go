@@ -96,6 +96,27 @@ func TestWorkerOfAPlainGroupRunsOnlyCommittedJobs(t *testing.T) {
 	})
 }
 
+func TestHiddenIsolationLevelLetsNoAbortedJobThrough(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := startWithACLs(t)
+		f.ok("", words("acl create --principal ANONYMOUS --operation All --transactional-id *")...)
+		f.ok("", words("queue create orders -p 1")...)
+		f.ok("", words("group seek --share --topic orders --to start workers")...)
+		f.ok("", words("group seek --share --topic orders --to start readers")...)
+		f.endOpen(f.writeOpen("aborted"), kgo.TryAbort)
+		f.endOpen(f.writeOpen("committed"), kgo.TryCommit)
+
+		f.ok("", words("acl create --deny --principal ANONYMOUS --operation DescribeConfigs --group * --topic *")...)
+		for _, line := range []string{
+			"queue work orders -g workers --until-empty -- cat", "consume orders --share -g readers -e", "queue work orders --until-empty -- cat",
+		} {
+			if got := f.ok("", words(line)...); strings.TrimSpace(got) != "committed" {
+				t.Errorf("%s: got %q", line, got)
+			}
+		}
+	})
+}
+
 // TestConsumeEndsBesideALongTransaction has the order of a Flink sink, which begins a transaction before it commits the last.
 func TestConsumeEndsBesideALongTransaction(t *testing.T) {
 	isolated(t, func(t *testing.T) {

@@ -58,7 +58,7 @@ type shareReader struct {
 	printer *printer
 	logs    offsets.Spans // when the command started
 	left    int64         // records until -n is reached
-	// getsAborted is true if the group has the default isolation level, and the user has not asked for it.
+	// getsAborted is true if the group may have the default isolation level, and the user has not asked for it.
 	getsAborted bool
 	halt        haltCheck
 	// unconfirmed is the most recent error of an acknowledgement.

@@ -25,10 +25,11 @@ const (
 	lastTransactionPause  = time.Second
 )
 
-// deliversAborted reports whether a share group reads uncommitted records, although nobody has chosen that.
+// deliversAborted reports whether a share group may read uncommitted records, although nobody has chosen that.
+// It is true if the user cannot see the group's settings.
 func deliversAborted(group kadm.ResourceConfig) bool {
-	return slices.ContainsFunc(group.Configs, func(s kadm.Config) bool {
-		return s.Key == "share.isolation.level" && s.MaybeValue() != "read_committed" && s.Source == kmsg.ConfigSourceDefaultConfig
+	return !slices.ContainsFunc(group.Configs, func(s kadm.Config) bool {
+		return s.Key == "share.isolation.level" && (s.MaybeValue() == "read_committed" || s.Source != kmsg.ConfigSourceDefaultConfig)
 	})
 }
 
