@@ -59,3 +59,26 @@ func TestRetentionCheckDoesNotTouchSegments(t *testing.T) {
 		closeStore(t, s)
 	}
 }
+
+// A swap and an upload date only their own segments. Otherwise a pass over the log would take quadratic time.
+func TestLastWriteDatesOnlyItsSegments(t *testing.T) {
+	var stats atomic.Int64
+	o := testOptions(t, statCountingFS{FS: datedFS{FS: vfs.Memory(), at: testStart}, stats: &stats}, clock.NewManual(testStart))
+	o.knobs.manual = true
+	s := openStore(t, o)
+	l := openLog(t, s, 1, Config{})
+	for range 20 {
+		appendTo(t, l, values(clock.Millis(testStart), "value"))
+		commitAll(t, l)
+		noError(t, l.Roll())
+	}
+	closeStore(t, s)
+
+	s = openStore(t, o)
+	defer closeStore(t, s)
+	l = openLog(t, s, 1, Config{})
+	stats.Store(0)
+	if ms := l.lastWrite(l.list.Local()[5:7]); ms != clock.Millis(testStart) || stats.Load() != 2 {
+		t.Errorf("got the time %d with %d calls of Stat", ms, stats.Load())
+	}
+}

@@ -71,9 +71,8 @@ func ChooseUpload(l *Log, from, limit kafkaproto.Offset, maxBytes int64, crossin
 	if err := u.choose(limit, maxBytes, open, visit); err != nil {
 		return nil, u.failed(err)
 	}
-	written := l.writeTimes()
 	for _, part := range u.parts {
-		u.WrittenMs = max(u.WrittenMs, written.Of(part.seg.BaseOffset()))
+		u.WrittenMs = max(u.WrittenMs, l.lastWrite([]*segment.Segment{part.seg}))
 	}
 	if err := u.listAborted(open); err != nil {
 		return nil, u.failed(err)

@@ -15,12 +15,16 @@ import (
 // of the .log file. Compaction, snapshots and uploads pass it on, so that a copy is not taken for a backfill. Where it
 // is lost, the later time of the copy takes its place, which only delays a deletion.
 
+// datedView returns the segments, and the time of the last write to the active one.
+func (l *Log) datedView() (view *segments.View, appendedMs int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.list.View(), l.mu.appendedMs
+}
+
 // recordedInfos describes the segments on this disk, with their write times as the clocks gave them.
 func (l *Log) recordedInfos() (*segments.View, []segments.Info) {
-	l.mu.Lock()
-	view, appendedMs := l.list.View(), l.mu.appendedMs
-	l.mu.Unlock()
-
+	view, appendedMs := l.datedView()
 	return view, view.Infos(l.store.fs, appendedMs)
 }
 
@@ -45,9 +49,10 @@ func (l *Log) writeTimes() segments.WriteTimes {
 
 // lastWrite returns the latest write time of some local segments, or -1.
 func (l *Log) lastWrite(segs []*segment.Segment) int64 {
-	times, latest := l.writeTimes(), int64(-1)
+	view, appendedMs := l.datedView()
+	latest := int64(-1)
 	for _, seg := range segs {
-		latest = max(latest, times.Of(seg.BaseOffset()))
+		latest = max(latest, view.LastWrite(seg.BaseOffset(), l.store.fs, appendedMs))
 	}
 	return latest
 }

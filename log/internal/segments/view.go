@@ -90,14 +90,28 @@ func (v *View) LocalSize() int64 {
 // segment that an earlier process wrote, the file system is asked once.
 func (v *View) Infos(fsys vfs.FS, appendedMs int64) []Info {
 	infos := make([]Info, len(v.sources))
-	for i, src := range v.sources {
-		infos[i] = src.Info()
-		switch s, isLocal := src.(*local); {
-		case i == len(infos)-1:
-			infos[i].WrittenMs = appendedMs
-		case isLocal && infos[i].WrittenMs < 0:
-			infos[i].WrittenMs = s.modified(fsys)
-		}
+	for i := range infos {
+		infos[i] = v.dated(i, fsys, appendedMs)
 	}
 	return infos
+}
+
+// LastWrite returns the write time that Infos gives the local source with a base offset, or -1.
+func (v *View) LastWrite(base kafkaproto.Offset, fsys vfs.FS, appendedMs int64) int64 {
+	i := v.Find(base)
+	if i < 0 || v.bases[i] != base {
+		return -1
+	}
+	return v.dated(i, fsys, appendedMs).WrittenMs
+}
+
+func (v *View) dated(i int, fsys vfs.FS, appendedMs int64) Info {
+	info := v.sources[i].Info()
+	switch s, isLocal := v.sources[i].(*local); {
+	case i == len(v.sources)-1:
+		info.WrittenMs = appendedMs
+	case isLocal && info.WrittenMs < 0:
+		info.WrittenMs = s.modified(fsys)
+	}
+	return info
 }
