@@ -122,9 +122,10 @@ type Log struct {
 	staging atomic.Bool  // a snapshot is being staged
 	staged  atomic.Int64 // the bytes of its segments so far
 
-	holds   expiryHolds
-	written writeTimes
-	remote  remoteState
+	holds    expiryHolds
+	written  writeTimes
+	backfill backfillMarker
+	remote   remoteState
 
 	keys  *indexer.Log  // indexes of keys in memory
 	clean cleaner.State // the cleaner's
@@ -188,6 +189,9 @@ func (l *Log) Config() Config { return *l.config.Load() }
 // SetConfig changes the configuration. Index sizes hold from the next segment on.
 func (l *Log) SetConfig(c Config) {
 	c = c.withDefaults()
+	if old := l.config.Load(); old != nil && old.Delete && old.RetentionAge > 0 && old.RetentionAge != c.RetentionAge {
+		l.backfill.replace(old.RetentionAge.Milliseconds(), l.EndOffset())
+	}
 	if old := l.config.Swap(&c); old != nil && old.Tiering != c.Tiering && l.Remote().State == bucket.Tiered {
 		defer l.retainSoon()
 	}

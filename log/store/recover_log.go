@@ -146,6 +146,7 @@ func (r *logRecovery) list() error {
 	}
 	r.l.keys.HasFiles.Store(files.Keys)
 	r.bases, r.orphans, r.others = files.Segments, files.Orphans, files.Other
+	r.l.backfill.load(files.Other)
 	if err := r.dropEvicted(); err != nil {
 		return err
 	}

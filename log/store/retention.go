@@ -41,6 +41,7 @@ func (l *Log) retainOrRetry() {
 // retain deletes the log's old segments, and forgets producers that are long gone. The active
 // segment is rolled first when it is to go as well (ruling 15).
 func (l *Log) retain(nowMs int64) error {
+	defer l.markBackfill()
 	return errors.Join(l.expire(nowMs), l.evict(nowMs))
 }
 
@@ -95,6 +96,7 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 	}
 	hw := l.HighWatermark() // before appendedMs, which must be the time of every record that may expire
 	view, infos := l.localInfos(nowMs)
+	p.Backfill = l.backfill.update(infos, p.AgeMs, l.StartOffset())
 	if !onlyLocal && (p.AgeMs > 0 || p.Bytes > 0) {
 		if l.remote.oldest.Load().retained(view, p, retentionTimes(l.store, nowMs)) {
 			return 0, 0, ""

@@ -38,17 +38,28 @@ func (m startMarker) path(dir string) string {
 // move renames or creates the marker. It does not sync the directory.
 func (m *startMarker) move(fsys vfs.FS, dir string, start kafkaproto.Offset) error {
 	to := startMarker(start)
-	err := fsys.Rename(m.path(dir), to.path(dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		var f vfs.File
-		if f, err = vfs.Create(fsys, to.path(dir)); err == nil {
-			err = f.Close()
-		}
-	}
+	err := moveMarker(fsys, m.path(dir), to.path(dir))
 	if err == nil {
 		*m = to
 	}
 	return err
+}
+
+// moveMarker renames an empty file, or creates it. It does not sync the directory.
+func moveMarker(fsys vfs.FS, from, to string) error {
+	err := fsys.Rename(from, to)
+	if errors.Is(err, fs.ErrNotExist) {
+		return createMarker(fsys, to)
+	}
+	return err
+}
+
+func createMarker(fsys vfs.FS, name string) error {
+	f, err := vfs.Create(fsys, name)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // markStart raises the marker to the log start. A failure must not fail a deletion, which may be what frees the disk.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -237,4 +238,59 @@ func TestTieredBackfill(t *testing.T) {
 			t.Fatalf("log start %d and local start %d at %+v", r.l.StartOffset(), r.l.LocalStart(), step)
 		}
 	}
+}
+
+// Under a retention of 31 days, records that were 30 days old at their write look like a copy of a live topic.
+func TestLongerRetentionKeepsABackfill(t *testing.T) {
+	const longer = 31 * oneDay
+	for name, raise := range map[string]func(d *datedLog){
+		"before the first check": func(d *datedLog) { d.l.SetConfig(d.cfg) },
+		"with a restart": func(d *datedLog) {
+			d.s.retain()
+			d.restart()
+		},
+		"in two steps": func(d *datedLog) {
+			d.l.SetConfig(Config{RetentionAge: 30 * oneDay})
+			d.s.retain()
+			d.restart()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDatedLog(t, Config{SegmentBytes: 600, RetentionAge: oneWeek})
+			d.s.format.Store(int32(feature.Level13))
+			d.write(30 * oneDay)
+			d.clk.Advance(4 * oneDay)
+			d.cfg.RetentionAge = longer
+			raise(d)
+			d.expiresIn(longer - 4*oneDay)
+		})
+	}
+}
+
+func TestBackfillMarkerNeedsLevel13AndEndsWithItsRecords(t *testing.T) {
+	for level, want := range map[feature.Level]int{feature.Level12: 0, feature.Level13: 1} {
+		d := newDatedLog(t, Config{SegmentBytes: 600, RetentionAge: oneWeek})
+		d.s.format.Store(int32(level))
+		markers := func() int {
+			d.s.retain()
+			return len(must(filepath.Glob(filepath.Join(d.l.dir, "*.backfill"))))
+		}
+
+		d.write(30 * oneDay)
+		if got := markers(); got != want {
+			t.Errorf("level %d: %d markers, want %d", level, got, want)
+		}
+		d.expiresIn(oneWeek)
+		if got := markers(); got != 0 {
+			t.Errorf("level %d: %d markers after the expiry", level, got)
+		}
+	}
+}
+
+// MirrorMaker can create a topic with the default retention, and set the original's before it copies.
+func TestCopyAfterALongerRetentionIsNoBackfill(t *testing.T) {
+	d := newDatedLog(t, Config{SegmentBytes: 600, RetentionAge: oneWeek})
+	d.l.SetConfig(Config{SegmentBytes: 600, RetentionAge: 30 * oneDay})
+	d.write(25 * oneDay)
+	d.expiresIn(5 * oneDay)
 }

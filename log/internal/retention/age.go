@@ -26,7 +26,7 @@ func (p Policy) tooOld(s segments.Info, nowMs int64) bool {
 	}
 
 	stay := p.AgeMs / graceShare
-	if isBackfill(s.MaxTimestamp, s.WrittenMs, p.AgeMs) {
+	if isBackfill(s.MaxTimestamp, s.WrittenMs, p.AgeMs) || p.Backfill.covers(s) {
 		stay = p.AgeMs
 	}
 	return nowMs-s.WrittenMs > stay

@@ -11,6 +11,8 @@ type Policy struct {
 	Start kafkaproto.Offset
 	// AgeMs and Bytes are retention.ms and retention.bytes. A value below 1 is no limit.
 	AgeMs, Bytes int64
+	// Backfill ages from its write, also if AgeMs has risen since.
+	Backfill Backfill
 	// HeldFrom keeps the limits from deleting this offset and later ones.
 	HeldFrom kafkaproto.Offset
 	// Uploaded means that a deletion loses no record, so a backfill ages from its timestamps too.
