@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -20,7 +21,7 @@ import (
 func (s *Store) noteAbsent(state *journal.State, dirs dirList) (recs []journal.Record) {
 	deleted := make(map[kafkaproto.PartitionID]bool)
 	for _, name := range slices.Concat(dirs.gone, dirs.aside) {
-		if id, ok := s.deletedID(name); ok && !s.isEarlierReplica(state, id, name) {
+		if id, ok := s.deletedID(name); ok && !s.wasDropped(name) && !s.isEarlierReplica(state, id, name) {
 			deleted[id] = true
 		}
 	}
@@ -50,6 +51,26 @@ func (s *Store) isEarlierReplica(state *journal.State, id kafkaproto.PartitionID
 	members := slices.Concat(g.Conf.State.Voters, g.Conf.State.VotersOutgoing, g.Conf.State.Learners)
 	replica, err := readReplica(s.fs, path.Join(s.o.Dir, name), name)
 	return err == nil && replica != 0 && len(members) > 0 && !slices.Contains(members, replica)
+}
+
+// droppedFile marks a deleted directory whose group the journal has dropped. The directory waits for its removal, and
+// the partition may return meanwhile. A group with its id is then of the later replica, also after a crash.
+const droppedFile = "dropped"
+
+// markDropped follows the commit of the drop. A failure must not fail a deletion, which may be what frees the disk.
+func (s *Store) markDropped(dir string) {
+	if s.formatLevel() < feature.Level13 {
+		return
+	}
+
+	if err := createMarker(s.fs, path.Join(dir, droppedFile)); err != nil {
+		s.log.Debug("failed to mark a deleted directory", "directory", dir, "error", err)
+	}
+}
+
+func (s *Store) wasDropped(name string) bool {
+	_, err := s.fs.Stat(path.Join(s.o.Dir, name, droppedFile))
+	return err == nil
 }
 
 // deletedID is the partition whose deleted directory has this name.

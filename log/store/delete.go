@@ -112,6 +112,7 @@ func (s *Store) dropMoved(moved ...deletion) error {
 	}
 	for _, d := range moved {
 		if strings.HasSuffix(d.gone, deleteSuffix) {
+			s.markDropped(d.gone)
 			s.janitor.removeLater(d.gone, renamedForDeletion, d.log.Config().FileDeleteDelay, d.bytes)
 		} else if strings.HasSuffix(d.gone, asideSuffix) {
 			s.setAside(d.log.id, d.gone)

@@ -182,7 +182,12 @@ func (k *keptEntries) settle(dirs dirList) error {
 	s := k.s
 	for _, id := range k.partitions() {
 		l, dir := s.logOf(id), path.Join(k.root(), k.nameOf(id))
-		deleted := slices.ContainsFunc(dirs.gone, func(name string) bool { of, ok := s.deletedID(name); return ok && of == id })
+		_, inJournal := s.journal.Group(id)
+		deleted := slices.ContainsFunc(dirs.gone, func(name string) bool {
+			of, ok := s.deletedID(name)
+			returned := inJournal && s.wasDropped(name)
+			return ok && of == id && !returned
+		})
 		switch {
 		case l == nil && deleted && !dirs.unreadable:
 			if err := k.remove(id, renamedForDeletion); err != nil {
