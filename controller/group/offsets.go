@@ -324,7 +324,8 @@ func (m *Machine) cleanUp() {
 		}
 	}
 	m.future.Sweep()
-	m.countEarlierCommits() // in case the finalization found this partition without a coordinator
+	// The finalization may have found this partition without a coordinator.
+	m.countEarlierCommits()
 	m.recheck = slices.AppendSeq(m.recheck, maps.Keys(m.sighted)) // a group can end without a record
 	if len(expired) > 0 && m.onExpiry != nil {
 		m.onExpiry(expired)
