@@ -49,9 +49,17 @@ func (j *Journal) begin(seq uint64) error {
 	}
 	j.mu.cur = w
 	j.mu.pos = w.start + Pos(w.off)
-	j.mu.rollAt = max(j.o.FileBytes, 2*w.off)
+	j.mu.rollAt = j.o.rollAt(w.off)
 	j.mu.reserveSize = max(j.o.ExtendBytes, 2*w.off)
 	return nil
+}
+
+// rollAt returns the size at which a file ends that begins with a checkpoint of n bytes. Records arrive in proportion to
+// the state, so the file of a small broker need not grow for days.
+func (o Options) rollAt(n int64) int64 {
+	const checkpointsPerFile = 256
+	usual := max(checkpointsPerFile*n, 2*o.ExtendBytes)
+	return max(min(usual, o.FileBytes), 2*n)
 }
 
 func (j *Journal) writeCheckpoint(w *walFile) error {
