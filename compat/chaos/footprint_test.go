@@ -3,12 +3,15 @@ package chaos
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +23,7 @@ import (
 // A quantity is something that a broker holds, and that must not grow with its age.
 type quantity struct {
 	name string
-	// metric reports it, in units of scale. Without a metric, it is read from the file system.
+	// metric reports it, in units of scale. Without a metric, it is read from the heap profile or the file system.
 	metric string
 	scale  float64
 	// slack is a growth that says nothing, because the quantity varies that much with the faults.
@@ -28,13 +31,14 @@ type quantity struct {
 }
 
 const (
+	heapKiB    = "KiB of live heap"
 	openFiles  = "open files"
 	files      = "files"
 	journalKiB = "KiB of journal"
 )
 
 var quantities = []quantity{
-	{name: "KiB of live heap", metric: "go_memstats_heap_alloc_bytes", scale: 1 << 10, slack: 768},
+	{name: heapKiB, slack: 768},
 	{name: "MiB resident", metric: "process_resident_memory_bytes", scale: 1 << 20, slack: 16},
 	{name: "goroutines", metric: "go_goroutines", scale: 1, slack: 15},
 	{name: openFiles, slack: 15},
@@ -79,10 +83,9 @@ func (m meter) run(ctx context.Context, t *testing.T, interval time.Duration) []
 }
 
 func (m meter) measure(ctx context.Context, profile string) (footprint, error) {
-	for range 2 { // The second collection empties the pools.
-		if _, err := m.get(ctx, "/debug/pprof/heap?gc=1", "--output", filepath.Join(m.profiles, profile)); err != nil {
-			return nil, err
-		}
+	heap, err := m.liveHeap(ctx, profile)
+	if err != nil {
+		return nil, err
 	}
 
 	text, err := m.get(ctx, "/metrics")
@@ -96,6 +99,7 @@ func (m meter) measure(ctx context.Context, profile string) (footprint, error) {
 	}
 
 	f := m.countFiles()
+	f[heapKiB] = float64(heap >> 10)
 	for _, q := range quantities {
 		if q.metric == "" {
 			continue
@@ -107,6 +111,26 @@ func (m meter) measure(ctx context.Context, profile string) (footprint, error) {
 		f[q.name] = float64(int(values[0].GetGauge().GetValue() / q.scale))
 	}
 	return f, nil
+}
+
+var heapAlloc = regexp.MustCompile(`# HeapAlloc = (\d+)`)
+
+// liveHeap saves a profile, and returns the bytes that survive a second collection, which empties the pools. The metrics
+// would add the garbage of writing the profile, which grows with the number of sampled stacks.
+func (m meter) liveHeap(ctx context.Context, profile string) (int, error) {
+	if _, err := m.get(ctx, "/debug/pprof/heap?gc=1", "--output", filepath.Join(m.profiles, profile)); err != nil {
+		return 0, err
+	}
+
+	text, err := m.get(ctx, "/debug/pprof/heap?gc=1&debug=1")
+	if err != nil {
+		return 0, err
+	}
+	found := heapAlloc.FindSubmatch(text)
+	if found == nil {
+		return 0, errors.New("the heap profile has no HeapAlloc")
+	}
+	return strconv.Atoi(string(found[1]))
 }
 
 func (m meter) get(ctx context.Context, path string, flags ...string) ([]byte, error) {
