@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -185,7 +186,11 @@ func (b *Broker) serveUses(r *Request, tags *kmsg.Tags) bool {
 	b.spawn(func() {
 		resp := kmsg.NewPtrDescribeClusterResponse()
 		resp.ClusterAuthorizedOperations = notAsked
-		ext.Uses.Put(&resp.UnknownTags, ext.Text(b.Uses.Report(q, mayDescribe).Encode()))
+		report := b.Uses.Report(q, mayDescribe)
+		report.Policy = b.Authorizer.Policy(func(superUser string) bool {
+			return slices.ContainsFunc(report.Rows, func(row uses.Row) bool { return row.Principal.ListedIn([]string{superUser}) })
+		})
+		ext.Uses.Put(&resp.UnknownTags, ext.Text(report.Encode()))
 		r.Respond(resp)
 	})
 	return true

@@ -13,7 +13,7 @@ import (
 func (e *env) aclCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acl",
-		Short: "Create, list, delete and explain access control lists",
+		Short: "Create, list, delete, explain and suggest access control lists",
 		Example: `  sluice acl create --principal alice --consumer --topic orders --group billing
   sluice acl list --principal alice
   sluice acl explain --principal alice --operation write --topic orders`,
@@ -23,6 +23,7 @@ func (e *env) aclCommand() *cobra.Command {
 	}
 	for _, verb := range []*cobra.Command{
 		e.aclCreateCommand(), e.aclListCommand(), e.aclDeleteCommand(), e.aclExplainCommand(), e.aclAuthorsCommand(), e.aclTakeOverCommand(),
+		e.aclSuggestCommand(),
 	} {
 		verb.Args, verb.ValidArgsFunction, verb.Annotations = cobra.NoArgs, cobra.NoFileCompletions, map[string]string{clientVerb: "yes"}
 		cmd.AddCommand(verb)

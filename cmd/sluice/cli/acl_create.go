@@ -13,7 +13,7 @@ import (
 // aclCreation holds the flags of `acl create`.
 type aclCreation struct {
 	aclFlags
-	deny, prefixed, producer, consumer bool
+	deny, prefixed, producer, consumer, dryRun bool
 }
 
 func (e *env) aclCreateCommand() *cobra.Command {
@@ -33,7 +33,7 @@ func (e *env) aclCreateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return e.admin(func(ctx context.Context, c *client) error { return e.createACLs(ctx, c, bindings, form) })
+			return e.admin(func(ctx context.Context, c *client) error { return e.createACLs(ctx, c, bindings, form, f.dryRun) })
 		},
 	}
 	f.register(cmd, "client IP `address` or CIDR block (default: all)")
@@ -41,6 +41,7 @@ func (e *env) aclCreateCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&f.prefixed, "prefixed", false, "apply to all resources whose names start with the given ones")
 	cmd.Flags().BoolVar(&f.producer, "producer", false, "Write and Create on topics, Write on transactional ids")
 	cmd.Flags().BoolVar(&f.consumer, "consumer", false, "Read on topics and groups")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the effect without changing anything")
 	outputFlag(cmd, &form, "")
 	return cmd
 }
@@ -55,13 +56,23 @@ func (f *aclCreation) bindings() ([]acl.Binding, error) {
 	}.Bindings()
 }
 
-func (e *env) createACLs(ctx context.Context, c *client, bindings []acl.Binding, form string) error {
-	for _, line := range access.WouldClose(ctx, c.service(), bindings) {
-		e.warn("%s", line)
+func (e *env) createACLs(ctx context.Context, c *client, bindings []acl.Binding, form string, dryRun bool) error {
+	if dryRun {
+		_, err := access.ACLs(ctx, c.service(), access.Filter{Resources: []acl.Resource{acl.Cluster()}}) // It fails without an authorizer.
+		if err := cmp.Or(access.MayCreateACLs(ctx, c.service()), err); err != nil {
+			return err
+		}
 	}
-	created, err := access.CreateACLs(ctx, c.service(), bindings)
+	e.warnOfDenials(access.WouldDeny(ctx, c.service(), bindings, nil))
+
+	verb, created := "would create", bindings
+	var err error
+	if !dryRun {
+		verb = "created"
+		created, err = access.CreateACLs(ctx, c.service(), bindings)
+	}
 	for _, b := range created {
-		e.say("created ACL: %s", b)
+		e.say("%s ACL: %s", verb, b)
 		if doubt := access.DoubtACL(b); doubt != "" {
 			e.warn("%s", doubt)
 		}

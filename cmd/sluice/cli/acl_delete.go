@@ -37,6 +37,7 @@ func (e *env) aclDeleteCommand() *cobra.Command {
 				for _, b := range found {
 					what = append(what, "ACL: "+b.String())
 				}
+				e.warnOfDenials(access.WouldDeny(ctx, c.service(), nil, found))
 				e.warnOfStops(ctx, c, found, nil)
 				if ok, err := e.confirm("delete", what, yes, dryRun); !ok {
 					return err

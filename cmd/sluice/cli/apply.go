@@ -86,6 +86,7 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form strin
 	for _, text := range plan.Warnings {
 		e.warn("%s", text)
 	}
+	e.warnOfDenials(plan.Denials)
 	if len(plan.Changes) == 0 && (form == formTable || form == formWide) {
 		form = ""
 	}

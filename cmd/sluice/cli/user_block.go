@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/controller/acl"
 )
 
 func (e *env) userBlockCommand() *cobra.Command {
@@ -42,6 +43,7 @@ It needs an authorizer. See "sluice docs security/revocation".`,
 				}
 				// A block is reversible, so it needs a confirmation only if it stops something that others may use.
 				if dryRun || !yes && len(user.Stops) > 0 {
+					e.warnOfDenials(access.WouldDeny(ctx, c.service(), []acl.Binding{user.Binding()}, nil))
 					if ok, err := e.confirmWith("", "block user", []string{quoteText(user.Name)}, yes, dryRun); !ok {
 						return err
 					}

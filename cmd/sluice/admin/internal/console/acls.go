@@ -137,10 +137,7 @@ func createACLs(r *request) (*dialog, error) {
 			return nil, err
 		}
 		bindings, err := grant.Bindings()
-		notices := unknownNames(r, &grant)
-		for _, line := range access.WouldClose(r.ctx, r.client, bindings) {
-			notices = append(notices, notice{warn, "Other users lose access.", sentence(line)})
-		}
+		notices := append(unknownNames(r, &grant), deniedClients(r, bindings, nil)...)
 		return &change{
 			warning: "These ACLs apply immediately, also to open connections. A Deny overrides every Allow.",
 			effect:  append(notices, aclTable(bindings...)), done: "Created " + plural(len(bindings), "ACL") + ".",
@@ -150,6 +147,21 @@ func createACLs(r *request) (*dialog, error) {
 			},
 		}, err
 	}}, nil
+}
+
+// deniedClients previews who loses access by a change of ACLs.
+func deniedClients(r *request, added, removed []acl.Binding) (notices []block) {
+	if r.confirmed() {
+		return nil
+	}
+	d := access.WouldDeny(r.ctx, r.client, added, removed)
+	for _, line := range d.Warnings {
+		notices = append(notices, notice{warn, "Other users lose access.", sentence(line)})
+	}
+	if len(d.Notes) > 0 {
+		notices = append(notices, notice{Tone: info, Text: strings.Join(d.Notes, " ")})
+	}
+	return notices
 }
 
 // unknownNames warns of a topic or user that may be misspelt. It skips the lists that the caller may not read.
@@ -182,7 +194,7 @@ func deleteACL(r *request) (*dialog, error) {
 		}
 		return &change{
 			warning: "This ACL stops applying immediately, also to open connections.", done: "Deleted the ACL.",
-			effect: append([]block{aclTable(found...)}, stoppedWork(r, found)...),
+			effect: slices.Concat([]block{aclTable(found...)}, deniedClients(r, nil, found), stoppedWork(r, found)),
 			apply: func() error {
 				_, err := access.DeleteACLs(r.ctx, r.client, found)
 				return err

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/controller/acl"
 )
 
 var toBlockedUsers = to("Blocked users", "/security/blocked")
@@ -35,11 +36,15 @@ func blockUser(r *request) (*dialog, error) {
 	fields := []field{{Name: "name", Label: "User name", Required: true, Help: "The exact name of any kind of login."}}
 	return &dialog{title: "Block user", back: toBlockedUsers, submit: "Preview", fields: fields, plan: func() (*change, error) {
 		user, err := access.PlanBlock(r.ctx, r.client, r.get("name"))
+		if err != nil {
+			return nil, err
+		}
+		effect := append(nameNotices(user), deniedClients(r, []acl.Binding{user.Binding()}, nil)...)
 		return &change{
 			warning: "User " + user.Name + " loses all access immediately, also on open connections and sessions.",
-			effect:  append(nameNotices(user), stopTable(user.Stops)...), done: "Blocked user " + user.Name + ".",
+			effect:  append(effect, stopTable(user.Stops)...), done: "Blocked user " + user.Name + ".",
 			apply: func() error { return access.Block(r.ctx, r.client, r.get("name")) },
-		}, err
+		}, nil
 	}}, nil
 }
 

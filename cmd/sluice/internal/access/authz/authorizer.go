@@ -61,6 +61,15 @@ func (a *Authorizer) current() (acl.Policy, *acl.Set) {
 	return a.unloaded, &noACLs
 }
 
+// Policy returns the settings with only the super users that shown selects, or nil for a nil authorizer.
+func (a *Authorizer) Policy(shown func(superUser string) bool) *acl.Policy {
+	if a == nil {
+		return nil
+	}
+	users := slices.DeleteFunc(slices.Clone(a.policy.SuperUsers), func(name string) bool { return !shown(name) })
+	return &acl.Policy{SuperUsers: users, AllowIfNoACL: a.policy.AllowIfNoACL}
+}
+
 // Decide returns the decision and its reason, without an audit event.
 func (a *Authorizer) Decide(actor audit.Actor, op acl.Operation, resource acl.Resource) acl.Decision {
 	policy, set := a.current()

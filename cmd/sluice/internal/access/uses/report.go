@@ -45,6 +45,8 @@ type Report struct {
 	Gaps      []Gap `json:"gaps,omitempty"`
 	// Hidden is true if rows are omitted, because the caller may not describe their resources.
 	Hidden bool `json:"hidden,omitempty"`
+	// Policy is nil without an authorizer. It has only the super users that have rows.
+	Policy *acl.Policy `json:"policy,omitempty"`
 	// Truncated is true if there are more than MaxClients.
 	Truncated bool    `json:"truncated,omitempty"`
 	Topics    []Topic `json:"topics,omitempty"`

@@ -170,3 +170,19 @@ func Explain(ctx context.Context, c *service.Client, principal, host string, op 
 	}
 	return x, err
 }
+
+// MayCreateACLs checks the caller's permission, because CreateAcls has no dry run.
+func MayCreateACLs(ctx context.Context, c *service.Client) error {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	return c.Do(ctx, func(c *service.Client) error {
+		resp, err := req.RequestWith(ctx, c)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err == nil && resp.ClusterAuthorizedOperations&(1<<acl.Alter) == 0 {
+			err = kerr.ClusterAuthorizationFailed
+		}
+		return service.Explain("create ACLs", err, service.Missing(err, "Alter", "cluster"))
+	})
+}

@@ -96,6 +96,9 @@ func PlanBlock(ctx context.Context, c *service.Client, name string) (user Blocke
 	return user, nil
 }
 
+// Binding returns the block of the user.
+func (u BlockedUser) Binding() acl.Binding { return acl.BlockOf("User:" + u.Name) }
+
 // Block blocks a user. Blocking a blocked user succeeds and changes nothing.
 func Block(ctx context.Context, c *service.Client, name string) error {
 	b, err := blockOf(name)

@@ -43,25 +43,26 @@ func DoubtACL(b acl.Binding) string {
 
 var errClosedByDefault = errors.New("a resource without ACLs is closed already")
 
-// WouldClose describes each resource that is open only by allow.everyone.if.no.acl.found, and that new ACLs close to other
-// users. It omits the resources for which the broker explains no decision.
-func WouldClose(ctx context.Context, c *service.Client, bindings []acl.Binding) (lines []string) {
+// wouldClose describes each resource that is open only by allow.everyone.if.no.acl.found, and that new ACLs close to other
+// users. After an error, the list may be incomplete.
+func wouldClose(ctx context.Context, c *service.Client, bindings []acl.Binding) (lines []string, err error) {
 	ctx, cancel := service.Optional(ctx)
 	defer cancel()
 	seen := make(map[acl.Resource]bool)
 	var closing []acl.Binding
 	for _, b := range bindings {
-		r := acl.Resource{Type: b.Type, Name: b.Name}
-		if seen[r] || b.Permission == acl.Block || b.Principal == acl.Everyone && b.Permission == acl.Allow && b.Operation == acl.All {
+		r := sampleOf(b)
+		allowsAll := b.Principal == acl.Everyone && b.Host == acl.Wildcard && b.Permission == acl.Allow && b.Operation == acl.All
+		if seen[r] || b.Permission == acl.Block || allowsAll {
 			continue
 		}
 		seen[r] = true
 		closing = append(closing, b)
 	}
 
-	open, _ := roundtrip.Map(ctx, closing, func(ctx context.Context, b acl.Binding) (bool, error) { // An error ends the list.
+	open, err := roundtrip.Map(ctx, closing, func(ctx context.Context, b acl.Binding) (bool, error) { // An error ends the list.
 		operations := b.Type.Operations()
-		x, err := Explain(ctx, c, acl.Everyone, "", operations[len(operations)-1], acl.Resource{Type: b.Type, Name: b.Name})
+		x, err := Explain(ctx, c, acl.Everyone, "", operations[len(operations)-1], sampleOf(b))
 		if err != nil {
 			return false, err
 		}
@@ -76,7 +77,18 @@ func WouldClose(ctx context.Context, c *service.Client, bindings []acl.Binding) 
 				"other users need an Allow; to cut off one user, block that user instead", b.Pattern, b.Type, b.Name))
 		}
 	}
-	return lines
+	if errors.Is(err, errClosedByDefault) {
+		return lines, nil
+	}
+	return lines, err
+}
+
+// sampleOf returns a resource of an ACL's pattern that no narrower pattern matches.
+func sampleOf(b acl.Binding) acl.Resource {
+	if b.Pattern == acl.Prefixed && b.Type != acl.TypeCluster {
+		return acl.Resource{Type: b.Type, Name: b.Name + "\x00"}
+	}
+	return acl.Resource{Type: b.Type, Name: b.Name}
 }
 
 // DoubtQuota explains why a valid quota probably applies to no client, or returns "".

@@ -71,6 +71,9 @@ func coverageOf(responses []response, now time.Time) Coverage {
 	return c
 }
 
+// Answered reports whether any broker has sent its history.
+func (c Coverage) Answered() bool { return c.answered }
+
 // Doubt says why a client of the last period may have no row, or is empty. It ignores Hidden and Merged.
 func (c Coverage) Doubt(period time.Duration) string {
 	switch {

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
@@ -24,6 +25,8 @@ type History struct {
 	Rows     []uses.Row
 	Topics   []uses.Topic // by name
 	Coverage Coverage
+	// Policy is nil if no broker has an authorizer. It has only the super users that have rows.
+	Policy *acl.Policy
 }
 
 // Read asks every broker. A broker that does not answer is in Coverage.Missing, and is no error. Without Describe on the
@@ -97,9 +100,21 @@ func sum(responses []response, now time.Time) History {
 	}
 
 	h := History{Rows: uses.Sum(slices.Concat(rows...)), Topics: sumTopics(topics), Coverage: coverageOf(responses, now)}
+	h.Policy = sumPolicies(responses)
 	slices.SortFunc(h.Rows, uses.Busiest)
 	h.Coverage.Merged = slices.ContainsFunc(h.Rows, func(r uses.Row) bool { return r.Merged || r.Unnamed })
 	return h
+}
+
+func sumPolicies(responses []response) (sum *acl.Policy) {
+	for _, r := range responses {
+		if own := r.report.Policy; own != nil {
+			sum = cmp.Or(sum, &acl.Policy{})
+			sum.AllowIfNoACL = sum.AllowIfNoACL || own.AllowIfNoACL
+			sum.SuperUsers = append(sum.SuperUsers, own.SuperUsers...)
+		}
+	}
+	return sum
 }
 
 func sumTopics(all []uses.Topic) (sums []uses.Topic) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
@@ -34,8 +35,10 @@ type Plan struct {
 	Tiered []string
 	// Skipped are the counts of partitions and replicas that differ because of Cluster.Unattended, and the stopped views.
 	Skipped []error
-	// Warnings describe the access and the work of others that the new ACLs and blocks end.
+	// Warnings describe the work of others that the new blocks end.
 	Warnings []string
+	// Denials describe the access that the new ACLs and blocks end.
+	Denials access.Denials
 
 	cluster Cluster
 	steps   []plannedStep

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
@@ -90,9 +87,9 @@ func (p *planner) acls(ctx context.Context, c *service.Client) error {
 		return err
 	})
 	if !p.cluster.Unattended {
-		p.Warnings = append(p.Warnings, access.WouldClose(ctx, c, missing)...)
+		p.Denials = access.WouldDeny(ctx, c, missing, nil)
 	}
-	return at.wrap(mayCreateACLs(ctx, c))
+	return at.wrap(access.MayCreateACLs(ctx, c))
 }
 
 // checkGrant rejects an ACL that can never match. Parse accepts it, so that a cluster's own export is always valid.
@@ -125,20 +122,4 @@ func (g grant) change() Change {
 		c.To += " from " + g.Host
 	}
 	return c
-}
-
-// mayCreateACLs checks the caller's permission, because CreateAcls has no dry run.
-func mayCreateACLs(ctx context.Context, c *service.Client) error {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
-	return c.Do(ctx, func(c *service.Client) error {
-		resp, err := req.RequestWith(ctx, c)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if err == nil && resp.ClusterAuthorizedOperations&(1<<acl.Alter) == 0 {
-			err = kerr.ClusterAuthorizationFailed
-		}
-		return service.Explain("create ACLs", err, service.Missing(err, "Alter", "cluster"))
-	})
 }
