@@ -3,18 +3,12 @@ package mirror
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 func TestTopicsThatTheMirrorDoesNotSeeAreGaps(t *testing.T) {
@@ -61,15 +55,7 @@ func TestSharedProducerIDIsAGap(t *testing.T) {
 		// Clusters below level 13 issue the same ids. Here, the source's producer is given that of the other.
 		id, _, err := s.kafka.ProducerID(t.Context())
 		s.Must(err)
-		builder := batch.NewBuilder(batch.BuilderOptions{Producer: &batch.Producer{ID: kafkaproto.ProducerID(id)}})
-		builder.Add(batch.Record{Timestamp: time.Now().UnixMilli(), Value: []byte("order")})
-		records, err := builder.Build()
-		s.Must(err)
-		req := kmsg.NewPtrProduceRequest()
-		req.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}
-		resp, err := req.RequestWith(t.Context(), old.Connect(kgo.MaxVersions(kversion.V3_0_0())).SeedBrokers()[0])
-		s.Must(err)
-		s.Must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+		site.Sequencer{Site: old.Site, ID: kafkaproto.ProducerID(id)}.Send("orders", 0, nil)
 
 		s.Sluice("mirror create m --from " + old.Bootstrap)
 		s.Expect(4, fmt.Sprintf("topic own: its producer %d has the id of a producer of the source", id), "mirror promote m --yes")
