@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -116,7 +118,29 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 			r.open[k] = s
 		}
 	}
-	return r, nil
+	if o.commitStart && r.finished() {
+		err = storeStart(ctx, c, g, spans, committed)
+	}
+	return r, err
+}
+
+// storeStart is commitStart for a run that has nothing to read, and so does not join the group.
+func storeStart(ctx context.Context, c *client, g groupadmin.Group, spans offsets.Spans, committed groupadmin.Positions) error {
+	var starts kadm.Offsets
+	for k, s := range spans {
+		if _, has := committed[k]; !has {
+			starts.AddOffset(k.Topic, k.Number, s.From, -1)
+		}
+	}
+	if len(starts) == 0 {
+		return nil
+	}
+
+	err := c.groups().Reset(ctx, g, starts)
+	if errors.Is(err, kerr.UnknownMemberID) { // The group has members, and only they may commit.
+		return nil
+	}
+	return err
 }
 
 // commitStart makes a member commit its start in each partition without a committed offset, as Java's consumer does.

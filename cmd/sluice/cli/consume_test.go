@@ -73,6 +73,18 @@ func TestConsumeGroupFromEnd(t *testing.T) {
 		if out := f.ok("", "consume", "orders", "-g", "g", "-o", "end", "-e"); out != "" {
 			t.Fatalf("printed %q", out)
 		}
+
+		f.ok("new\n", "produce", "orders")
+		if out := f.ok("", words("consume orders -g g -o end -e")...); out != "new\n" {
+			t.Errorf("the second run printed %q", out)
+		}
+
+		member := f.background(nil, words("consume orders -g g")...)
+		defer member.stop()
+		f.ok("last\n", "produce", "orders")
+		member.await("the member's record", func(out, _ string) bool { return out == "last\n" })
+		f.ok("", words("topic create payments")...)
+		f.ok("", words("consume payments -g g -o end -e")...)
 	})
 }
 
