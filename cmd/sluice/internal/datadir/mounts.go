@@ -28,6 +28,24 @@ func CheckMounts(dataDir, walDir string) (warning, refusal error) {
 	return checkMounts(parseFstab(string(text)), readMounts, dataDir, walDir)
 }
 
+// RequireMount fails if /etc/fstab lists a mount point above dir that is not mounted, or not in effect.
+func RequireMount(dir string) error {
+	text, _ := os.ReadFile(fstabFile) // Without a readable file, nothing is known to be missing.
+	return requireMount(parseFstab(string(text)), readMounts(), dir)
+}
+
+func requireMount(listed []entry, table mountTable, dir string) error {
+	if len(table) == 0 || inImage(table) {
+		return nil
+	}
+
+	if point := table.missingFor(resolve(dir, maxLinks), listed); point != "" {
+		return fmt.Errorf("directory %s needs the mount point %s, which %s lists but which is not mounted: "+
+			"mount the volume, or remove its entry", dir, point, fstabFile)
+	}
+	return nil
+}
+
 func checkMounts(listed []entry, read func() mountTable, dataDir, walDir string) (warning, refusal error) {
 	if len(listed) == 0 {
 		return nil, nil

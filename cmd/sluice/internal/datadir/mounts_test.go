@@ -117,6 +117,19 @@ func TestCheckMounts(t *testing.T) {
 	}
 }
 
+func TestRequireMount(t *testing.T) {
+	point := resolve(t.TempDir(), maxLinks)
+	listed := []entry{{point: point}}
+	table := mountTable{{ID: 1, Major: 8, Mountpoint: "/", Root: "/", FSType: "ext4"}}
+	if err := requireMount(listed, table, point+"/bucket"); err == nil {
+		t.Error("a directory below a missing mount is accepted")
+	}
+
+	must(t, requireMount(listed, table, point+"-other"), requireMount(listed, nil, point))
+	table = append(table, &mounts.Mount{ID: 2, Parent: 1, Minor: 50, Mountpoint: point, Root: "/", FSType: "nfs4"})
+	must(t, requireMount(listed, table, point+"/bucket"))
+}
+
 func TestCheckMountsThatDependOnOthers(t *testing.T) {
 	base := resolve(t.TempDir(), maxLinks)
 	must(t, os.MkdirAll(base+"/vol", 0o755), os.Symlink("vol", base+"/link"))

@@ -2,8 +2,10 @@ package objects
 
 import (
 	"context"
+	"net/url"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
@@ -53,6 +55,7 @@ func startUploads(env *host.Env) host.Part {
 			Gate: env.Gate, Settings: env.Config.Broker().Remote, Image: ctl.Image, Submit: ctl.Submit, Refresh: ctl.Refresh,
 			Active:      func() bool { return ctl.Leadership().Ready },
 			DeleteDelay: func() time.Duration { return env.Config.Broker().Remote.DeleteDelay },
+			Mounted:     func() error { return requireMount(env.Config.Broker().Remote.URL) },
 			BackedUp: func(version int64) bool {
 				img := ctl.Image()
 				return !img.Restoring() && img.LastBackup().Version > version
@@ -88,4 +91,12 @@ func startBackups(env *host.Env) host.Part {
 	return remoteadmin.Start(remoteadmin.Options{
 		Env: env, Ownership: s.Ownership.Load(), Uploader: s.Uploader.Load(), Reader: s.Reader, Backups: s.Backups.Load(),
 	})
+}
+
+// requireMount fails for a file:// URL below a mount point that is not mounted.
+func requireMount(bucketURL string) error {
+	if u, err := url.Parse(bucketURL); err == nil && u.Scheme == "file" {
+		return datadir.RequireMount(u.Path)
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package ownership
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -34,5 +35,30 @@ func TestUnmountedDirectoryIsAnOutage(t *testing.T) {
 		if remedy := node.Status().Remedy; !strings.HasPrefix(remedy, "mount ") {
 			t.Errorf("the remedy is %q", remedy)
 		}
+	})
+}
+
+func TestBareMountPointIsNotClaimed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var mounted atomic.Bool
+		c := newCluster(t)
+		c.mounted = func() error {
+			if mounted.Load() {
+				return nil
+			}
+			return errUnmounted
+		}
+
+		store := new(remotetest.Bucket)
+		c.start(store).after(5*interval, Unreachable)
+		if _, err := c.nodes[0].Claim(t.Context()); !errors.Is(err, errUnmounted) {
+			t.Errorf("the claim returned %v", err)
+		}
+		if r, err := read(t.Context(), store); err != nil || !r.empty {
+			t.Errorf("the mount point holds %+v, %v", r, err)
+		}
+
+		mounted.Store(true)
+		c.after(5*interval, Owned)
 	})
 }

@@ -34,6 +34,7 @@ func (bubbleClock) Steady() time.Duration {
 
 // cluster is real metadata and three nodes, of which one is the active controller.
 type cluster struct {
+	mounted  func() error
 	t        *testing.T
 	mu       sync.Mutex
 	image    atomic.Pointer[meta.Image]
@@ -88,6 +89,7 @@ func (c *cluster) start(store bucket.Store) *cluster {
 			Settings: settings, Clock: bubbleClock{clock.System}, Logger: slog.New(slog.DiscardHandler), Image: c.image.Load,
 			Submit:   func(cmd meta.Command, reply func(meta.Result, error)) { <-started; reply(c.do(cmd)) },
 			Active:   func() bool { return c.active.Load() == i },
+			Mounted:  c.mounted,
 			BackedUp: func(version int64) bool { return c.backedUp.Load() > version },
 			Aged: func(meta.Purge) (time.Time, bool) {
 				if at := c.agedAt.Load(); at != nil {

@@ -35,7 +35,7 @@ const (
 	readBackAfter = 20 * time.Millisecond
 )
 
-// Options are the surroundings of a Service. Only Random, Scheduler, Refresh, Aged and DeleteDelay may be nil.
+// Options are the surroundings of a Service. Only Random, Scheduler, Refresh, Aged, DeleteDelay and Mounted may be nil.
 type Options struct {
 	Settings  config.Remote
 	Clock     clock.Clock
@@ -56,6 +56,8 @@ type Options struct {
 	Aged func(meta.Purge) (written time.Time, ok bool)
 	// DeleteDelay returns the current value, which replaces that of Settings.
 	DeleteDelay func() time.Duration
+	// Mounted fails if the prefix is a directory whose volume is known to be missing.
+	Mounted func() error
 }
 
 // Service keeps the lease of a Guard, and purges deleted topics.
@@ -101,7 +103,7 @@ func (s *Service) round(running context.Context) time.Duration {
 	defer done()
 	asked, next := clock.NewLease(s.guard.clock, 0), outcome{done: true, ownedAt: s.last.Load().ownedAt}
 	wrote := false
-	if next.reading, next.readErr = read(ctx, s.guard.store); next.readErr == nil {
+	if next.reading, next.readErr = s.read(ctx); next.readErr == nil {
 		if !s.guard.Owned() {
 			s.tenure++
 		}
@@ -135,6 +137,15 @@ func (s *Service) round(running context.Context) time.Duration {
 		return min(pause, retry)
 	}
 	return retry
+}
+
+// read does not take a bare mount point for an empty prefix, which a new cluster would claim.
+func (s *Service) read(ctx context.Context) (reading, error) {
+	r, err := read(ctx, s.guard.store)
+	if err == nil && r.empty && s.o.Mounted != nil {
+		err = s.o.Mounted()
+	}
+	return r, err
 }
 
 // mayLack reports whether a token is unknown, and may be in metadata that this node has not received.
@@ -210,7 +221,7 @@ func (s *Service) Claim(ctx context.Context) (active bool, err error) {
 	}
 	ctx, done := task.WithTimeout(ctx, s.o.Clock, requestTimeout)
 	defer done()
-	r, err := read(ctx, s.guard.store)
+	r, err := s.read(ctx)
 	if err != nil {
 		return false, fmt.Errorf("read the owner of the prefix: %w", err)
 	}
