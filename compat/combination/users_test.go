@@ -203,7 +203,9 @@ var some, everything, lastShift = shift{"/picky", after(6)}, shift{"/picky", nil
 
 // serve runs the users' consumers, a worker for each queue, and then franz-go's consumer.
 func (c *cell) serve(s shift) {
+	began := time.Now()
 	c.readAll()
+	c.checkHistory(began)
 	c.runWorkers(s, c.queues...)
 	if !c.isDamaged { // Only its own CRC check protects a consumer from a changed byte.
 		c.insist("the consumer of "+acked, c.consumeAcked())

@@ -18,6 +18,6 @@ func (e *env) clusterCommand() *cobra.Command {
 	cmd.AddCommand(e.clusterStatusCommand(), e.clusterHealthCommand(), e.clusterRebalanceCommand(),
 		e.clusterWaitCommand(), e.clusterDrainCommand(), e.clusterUndrainCommand(), e.clusterRemoveCommand(),
 		e.clusterUpgradeCommand(), e.clusterLogDirsCommand(), e.clusterRestoreCommand(), e.clusterConfirmCommand(),
-		e.clusterReportCommand(), e.clusterClientsCommand(), e.clusterLatencyCommand())
+		e.clusterReportCommand(), e.clusterClientsCommand(), e.clusterLatencyCommand(), e.clusterUsageCommand())
 	return cmd
 }

@@ -21,6 +21,7 @@ func (e *env) topicCommand() *cobra.Command {
 		RunE:    e.noun,
 	}
 	cmd.AddCommand(e.topicListCommand(), e.topicCreateCommand(), e.topicSetReplicasCommand(), e.topicEraseCommand(), e.topicRestoreCommand())
+	cmd.AddCommand(e.topicClientsCommand(), e.topicUnusedCommand())
 	for _, verb := range []*cobra.Command{
 		e.topicDescribeCommand(), e.topicDeleteCommand(), e.topicReplicasCommand(), e.topicAlterCommand(),
 		e.topicAddPartitionsCommand(), e.topicTrimCommand(),

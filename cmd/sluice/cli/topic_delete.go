@@ -34,6 +34,9 @@ func (e *env) topicDeleteCommand() *cobra.Command {
 				if len(names) == 0 {
 					return failed
 				}
+				if dryRun || (!yes && e.interactive()) {
+					e.sayRecentClients(c, losses)
+				}
 				if ok, err := e.confirm("delete", topicLosses(losses), yes, dryRun); !ok {
 					return errors.Join(err, failed)
 				}

@@ -75,7 +75,7 @@ var Routes = map[string]Route{
 	"/groups":                {}, "/groups/detail": gets("/groups/detail"+ofGroup, "/groups/detail?name="+Joined), "/groups/settings": gets("/groups/settings" + ofGroup),
 	"/queues": {}, "/queues/detail": {}, "/queues/letters": {}, "/transactions": {}, "/mirrors": {}, "/mirrors/detail": {},
 	"/schemas": {}, "/schemas/subject": {}, "/topics/{topic}/schemas": {},
-	"/brokers": {}, "/brokers/settings": gets("/brokers/settings?name=1"), "/clients": {},
+	"/brokers": {}, "/brokers/settings": gets("/brokers/settings?name=1"), "/clients": {}, "/topics-unused": {},
 	"/security": {}, "/security/acls": {}, "/security/explain": {}, "/security/quotas": {}, "/security/authors": {},
 	"/security/blocked": {}, "/security/block": takesForm, "/security/unblock": takesForm,
 	"/docs": gets("/docs?q=the"), "/docs/{page...}": gets("/docs/reference/settings"),

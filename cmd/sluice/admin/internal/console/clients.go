@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
@@ -11,12 +12,12 @@ import (
 )
 
 func clientList(r *request) (*page, error) {
-	p := &page{Title: "Clients", Subtitle: "Recent decisions about clients, and open connections to the Kafka listeners.", Live: true}
+	p := &page{Title: "Clients", Subtitle: "Recent decisions about clients, the clients of the last 35 days, and open connections.", Live: true}
 	if !r.mayDescribe(acl.Cluster()) {
 		return p, service.Errorf(service.Denied, "%s lacks the Describe permission on the cluster", r.user.Principal)
 	}
 	p.Toolbar = r.searchBox("Filter by client ID, principal, address, software or resource",
-		field{Name: "routine", Label: "Show routine events", Type: checkbox})
+		field{Name: "routine", Label: "Show routine events", Type: checkbox}, field{Name: "open", Label: "Recent clients without a login or TLS", Type: checkbox})
 	report := r.activity(activity.Query{Connections: true})
 	all := slices.DeleteFunc(report.Connections, func(c activity.Connection) bool {
 		return !r.matches(c.ClientID, c.Principal, c.Address, c.Software)
@@ -31,7 +32,7 @@ func clientList(r *request) (*page, error) {
 			text(c.LastAPI), number(count(c.Requests)), number(duration(c.ThrottledMs)))
 	}
 	p.warnIfPartial(report)
-	return p.add(decisionBlocks(r)...).add(t), nil
+	return p.add(decisionBlocks(r)...).add(historyBlocks(r, uses.Query{View: uses.ByClient})...).add(t), nil
 }
 
 func decisionBlocks(r *request) (blocks []block) {

@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
@@ -61,6 +63,9 @@ func topicGroups(r *request) (*page, error) {
 		p.add(notice{warn, "Groups may be missing.", errorText(err)})
 	}
 	p.add(groupTable(r, readers[d.Name]))
+	if r.mayDescribe(acl.Cluster()) {
+		p.add(historyBlocks(r, uses.Query{Topic: d.Name})...)
+	}
 	if viewsErr != nil {
 		p.add(notice{warn, "Views may be missing.", errorText(viewsErr)})
 	}

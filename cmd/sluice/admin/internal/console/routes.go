@@ -30,6 +30,7 @@ func (c *Console) Register(mux *http.ServeMux) {
 	transactions := unless(c.o.NoTransactions, "sluice.http.transactions")
 	for path, h := range map[string]handler{
 		"/topics":                    topicList,
+		"/topics-unused":             unusedTopics,
 		"/topics/{topic}":            topicRecords,
 		"/topics/{topic}/lookup":     records(lookUp),
 		"/topics/{topic}/record":     records(oneRecord),

@@ -192,6 +192,7 @@ func deleteTopic(r *request) (*dialog, error) {
 		if loss.Warning != "" {
 			c.warning = "This is an internal topic. If you delete it, " + loss.Warning + "."
 		}
+		c.effect = append(c.effect, notice{info, "", strings.Join(topics.RecentClients(r.ctx, r.client, losses), " ")})
 		if loss.Incomplete != nil {
 			c.effect = append(c.effect, notice{warn, "Active groups may be missing.", errorText(loss.Incomplete)})
 		}

@@ -17,7 +17,8 @@ import (
 
 func topicList(r *request) (*page, error) {
 	p := &page{
-		Title: "Topics", Live: true, Actions: r.changes(to("Create topic", "/topics-new").as(primary)),
+		Title: "Topics", Live: true,
+		Actions: append([]link{to("Unused topics", "/topics-unused")}, r.changes(to("Create topic", "/topics-new").as(primary))...),
 		Toolbar: r.searchBox("Filter topics", sortField("size", "rate", "partitions"),
 			field{Name: "internal", Label: "Show internal topics", Type: checkbox}),
 	}

@@ -85,7 +85,7 @@ func (r *Recorder) load() Gap {
 	name := path.Join(r.o.Dir, FileName)
 	data, err := vfs.ReadFile(r.o.FS, name, maxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Gap{ToMs: r.stamp(), Cause: "it began to record"}
+		return Gap{ToMs: r.stamp(), Cause: "it has no earlier history"}
 	}
 	var head saved
 	var rows []Row
@@ -111,6 +111,11 @@ func (r *Recorder) load() Gap {
 		return Gap{FromMs: head.AtMs, ToMs: r.stamp(), Cause: "it was stopped", Harmless: true}
 	}
 	return Gap{FromMs: head.AtMs, ToMs: r.stamp(), Cause: "it was down or did not record"}
+}
+
+func seal(body []byte) []byte {
+	data := append([]byte(magic), body...)
+	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 }
 
 func decodeFile(data []byte) (saved, []Row, error) {
@@ -144,8 +149,7 @@ func (r *Recorder) save(stoppedRun uint64) {
 	}
 	r.mu.Unlock()
 
-	data := append([]byte(magic), encode(head, r.rows(now, func(*row) bool { return true }))...)
-	data = binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
+	data := seal(encode(head, r.rows(now, func(*row) bool { return true })))
 	name := path.Join(r.o.Dir, FileName)
 	err := vfs.WriteFileAtomic(r.o.FS, name, data)
 	if err != nil {

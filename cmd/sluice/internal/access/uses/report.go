@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -21,6 +24,8 @@ const (
 	ByAccess View = ""
 	// ByClient has one row for each client, without an access. It includes the clients that only list topics or groups.
 	ByClient View = "clients"
+	// ByRecords is ByAccess for the records of the present topics.
+	ByRecords View = "records"
 	// ByTopic has Topics and no rows.
 	ByTopic View = "topics"
 )
@@ -61,8 +66,8 @@ type Topic struct {
 	// LastMs is 0 if there was no use. IdleMs is then meaningless.
 	LastMs int64 `json:"last_ms,omitempty"`
 	IdleMs int64 `json:"idle_ms,omitempty"`
-	// Mirrored is true if a mirror writes the topic.
-	Mirrored bool `json:"mirrored,omitempty"`
+	// Job says which work of the brokers depends on the topic, if any. Such work leaves no row.
+	Job string `json:"job,omitempty"`
 }
 
 // Use includes a use.
@@ -121,8 +126,8 @@ func (r *Recorder) selection(q Query, now int64) func(*row) bool {
 			return false
 		case q.Topic != "":
 			return topics[row.TopicID]
-		case q.View == ByTopic:
-			return row.Records()
+		case q.View == ByTopic || q.View == ByRecords:
+			return row.Records() && img.TopicByID(row.TopicID) != nil
 		}
 		return q.View == ByClient || row.Operation != 0
 	}
@@ -154,12 +159,13 @@ func (r *Recorder) rows(now int64, selected func(*row) bool) (all []Row) {
 // topics sums up rows for each topic other than Kafka's internal ones.
 func (r *Recorder) topics(rows []Row, now int64) (all []Topic) {
 	img, places := r.o.Image(), make(map[kafkaproto.TopicID]int)
+	jobs := jobsByTopic(img)
 	r.mu.Lock()
 	for t := range img.Topics() {
 		if t.Internal {
 			continue
 		}
-		topic := Topic{Name: t.Name, Mirrored: img.Mirrored(t.Name) != nil}
+		topic := Topic{Name: t.Name, Job: jobs[t.Name]}
 		if seen, known := r.coverage.topics[t.ID]; known {
 			topic.KnownMs = now - seen
 		}
@@ -178,6 +184,24 @@ func (r *Recorder) topics(rows []Row, now int64) (all []Topic) {
 		}
 	}
 	return all
+}
+
+func jobsByTopic(img *meta.Image) map[string]string {
+	jobs := make(map[string]string)
+	for t := range img.Topics() {
+		if img.Mirrored(t.Name) != nil {
+			jobs[t.Name] = "a mirror writes it"
+		}
+	}
+	for group := range img.ConfiguredGroups() {
+		jobs[img.GroupConfig(group)[config.DeadLetterTopicKey]] = "it takes dead letters"
+	}
+
+	jobs[img.BrokerConfig("")[config.RegistryFollowKey]] = "the schema registry follows it"
+	for _, n := range img.Brokers() {
+		jobs[img.BrokerConfig(strconv.Itoa(int(n.ID)))[config.RegistryFollowKey]] = "the schema registry follows it"
+	}
+	return jobs
 }
 
 func (r *Report) sumByClient() {

@@ -113,9 +113,9 @@ func (c Coverage) Notes() (notes []string) {
 
 func (g Gap) sentence() string {
 	if g.FromMs == 0 {
-		return fmt.Sprintf("Broker %d reports for that time: %s.", g.Broker, g.Cause)
+		return fmt.Sprintf("The last gap is on broker %d: %s.", g.Broker, g.Cause)
 	}
-	return fmt.Sprintf("Broker %d lacks %s before that: %s.", g.Broker, Age(g.ToMs-g.FromMs), g.Cause)
+	return fmt.Sprintf("The last gap, of %s, is on broker %d: %s.", Age(g.ToMs-g.FromMs), g.Broker, g.Cause)
 }
 
 // Age rounds a duration down to its largest unit.

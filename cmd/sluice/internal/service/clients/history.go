@@ -127,6 +127,7 @@ func sumTopics(all []uses.Topic) (sums []uses.Topic) {
 
 		last := &sums[len(sums)-1]
 		last.Use(t.LastMs, t.IdleMs)
+		last.Job = cmp.Or(last.Job, t.Job)
 		last.KnownMs = min(last.KnownMs, t.KnownMs) // A broker may still know a predecessor of the same name.
 	}
 	return sums
