@@ -235,7 +235,9 @@ func (c *checker) neverBack(rule string, known, answers []Answer, what string, e
 // sessions is K6 and the second half of K7.
 func (c *checker) sessions() {
 	stored := map[Place][]Commit{}
+	tried := map[Place][]int64{}
 	for _, x := range c.h.Commits {
+		tried[x.Place] = append(tried[x.Place], x.Offset)
 		if x.OK {
 			stored[x.Place] = append(stored[x.Place], x)
 		}
@@ -245,6 +247,9 @@ func (c *checker) sessions() {
 			continue
 		}
 		first := s.Entries[0].Offset
+		if first > 0 && !slices.Contains(tried[s.Place], first) {
+			c.fail("resumed late", s.Place, "a reader began at %d, which no member has committed", first)
+		}
 		for _, x := range stored[s.Place] {
 			if x.End < s.Start && x.Offset > first && !c.arrivedLate(s.Place, first, x.Offset) {
 				c.fail("resumed early", s.Place, "a member began at %d when %d was committed", first, x.Offset)

@@ -156,6 +156,11 @@ var mutations = []mutation{
 	{"a member began before the committed offset", "resumed early", func(h *History, p Place, _ *rand.Rand) {
 		session(h, p).Start = 1 << 40
 	}},
+	{"a member began after the committed offset", "resumed late", func(h *History, p Place, _ *rand.Rand) {
+		entries := h.Final[p].Entries
+		h.Sessions = append(h.Sessions, &Session{Place: p, Start: 1 << 40, Entries: entries[len(entries)-1:]})
+		h.Commits = slices.DeleteFunc(h.Commits, func(c Commit) bool { return c.Place == p && c.Offset == int64(len(entries)-1) })
+	}},
 	{"the committed offset went back", "commit lost", func(h *History, p Place, rng *rand.Rand) {
 		first := int64(-1)
 		for _, c := range h.Commits {
