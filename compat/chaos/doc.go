@@ -13,6 +13,8 @@
 // share groups, whose consumers are killed while they hold records, on
 // a topic with acked retention. Package queuecheck checks its history.
 //
+// TestJava runs the applications of the directory java, and checks their history with packages history and transactions.
+//
 // TestThree tiers all its topics to a directory, which one fault makes unavailable. It checks the history once the records
 // have left the disks, and again on a new cluster that is restored from that directory.
 //

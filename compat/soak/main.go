@@ -36,6 +36,7 @@ var proofs = []proof{
 	{"chaos, five brokers", "./compat/chaos", "TestFive", 1200, 2},
 	{"a broker that is never restarted", "./compat/chaos", "TestLongRun", 7200, 1},
 	{"transactions, three brokers", "./compat/chaos", "TestTransactions", 1200, 2},
+	{"chaos, Java clients", "./compat/chaos", "TestJava", 1200, 2},
 	{"transactions, one broker", "./compat/chaos", "TestTransactionsAlone", 600, 2},
 	{"transactions, requests delayed and repeated", "./compat/transactions", "TestDelayedRequests", 300, 2},
 	{"transactions of old clients, requests delayed and repeated", "./compat/transactions", "TestDelayedRequestsOfOldClients", 300, 2},
