@@ -185,11 +185,17 @@ func (w *world) loseBroker() {
 	w.do("config set broker --unset sluice.balancer.lost.after.ms")
 }
 
+// killAll also lets a new producer's second batch overtake its first. The brokers reserve ids when they start, so no
+// earlier topic can have had that producer.
 func (w *world) killAll() {
+	w.do("topic create ordered -p 1 -r 3")
 	for _, b := range w.Brokers {
 		b.Kill()
 	}
 	w.Start()
+
+	w.KeepsOrder("ordered")
+	w.deleteTopic("ordered")
 }
 
 func (w *world) killAConsumer() {

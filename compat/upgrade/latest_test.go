@@ -54,6 +54,18 @@ func (f *fleet) finalizeFrom(level int) {
 	}
 }
 
+// wantOrderOfNewProducers uses what level 13 stores about producers in a topic's record and in the producer state.
+func (f *fleet) wantOrderOfNewProducers() {
+	f.T.Helper()
+	f.Sluice("topic create ordered -p 1 -r 3")
+	f.Start() // After a mirror, a topic protects only the ids that brokers reserve later.
+	f.KeepsOrder("ordered")
+
+	f.Sluice("topic trim ordered --to 2 --yes") // Only the stored state shows that no producer is missing.
+	f.Start()
+	f.KeepsOrder("ordered")
+}
+
 func TestUpgradeFromLatestRelease(t *testing.T) { testRollingUpgrade(t, len(released(t))) }
 
 // testRollingUpgrade upgrades release 0.n under load, rolls back, upgrades again and finalizes. One broker of each round is
@@ -85,6 +97,9 @@ func testRollingUpgrade(t *testing.T, n int) {
 			state.checkpoint()
 			w.finish()
 			state.finish()
+			if brokers > 1 {
+				f.wantOrderOfNewProducers()
+			}
 		})
 	}
 }
