@@ -103,3 +103,39 @@ func TestSlowCopyIsNotStalled(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowCopyDoesNotHoldOtherPartitions(t *testing.T) {
+	const mebibytes, limit = 80, 12 * time.Second
+	for _, partitions := range []int{1, 3, 12} {
+		t.Run(strconv.Itoa(partitions), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				primary := startSite(t, 1)
+				primary.Sluice("topic create busy -p " + strconv.Itoa(partitions))
+				primary.Sluice("topic create light -p 1")
+				primary.fill("busy", mebibytes)
+
+				s := slowCopy(t, primary, 1)
+				copied := func() (records int64) {
+					for _, end := range s.listed(s.ListEndOffsets, "busy") {
+						records += end
+					}
+					return records
+				}
+				s.Poll("the copy to begin", func() bool { return copied() > 0 })
+
+				var longest time.Duration
+				for sent := int64(1); copied() < 16*mebibytes; sent++ {
+					primary.Sluice("produce light", "record")
+					began := time.Now()
+					s.Poll("the light record", func() bool { return s.listed(s.ListEndOffsets, "light")[0] == sent })
+					longest = max(longest, time.Since(began))
+				}
+
+				t.Logf("the longest delay was %v", longest)
+				if longest > limit {
+					t.Errorf("a record beside the slow partitions took %v, want at most %v", longest, limit)
+				}
+			})
+		})
+	}
+}

@@ -42,6 +42,15 @@ func deliveriesOf(tasks []*task, all []*delivery) []*delivery {
 	return slices.DeleteFunc(all, func(d *delivery) bool { return !kept[d.task] })
 }
 
+func bytesOf(all []*delivery) (bytes int) {
+	for _, d := range all {
+		for _, b := range d.batches {
+			bytes += len(b)
+		}
+	}
+	return bytes
+}
+
 // deliver writes a response. It runs beside the next fetch, so it must not use a cursor or fail a task.
 func (c *copier) deliver(ctx context.Context, all []*delivery) {
 	for _, d := range all {

@@ -40,7 +40,7 @@ const (
 // fetchFrom fetches from one source broker until no task is routed there. Each round writes one response while it
 // fetches the next. Only between rounds does a cursor open or advance, or a task leave the fetcher.
 func (c *copier) fetchFrom(ctx context.Context, broker int32) {
-	var w window
+	w := window{writable: firstWritable}
 	defer c.r.windows.grant(&w, 0)
 
 	var accepted []*delivery
@@ -77,7 +77,10 @@ func (c *copier) writeAndFetch(ctx context.Context, accepted []*delivery, plan f
 
 	steps := []func(){
 		func() {
+			began := c.r.o.Clock.Steady()
 			c.deliver(ctx, accepted)
+			w.observeWrites(bytesOf(accepted), c.r.o.Clock.Steady()-began)
+
 			c.r.sleep(patient, commitWait)
 			cancel()
 		},

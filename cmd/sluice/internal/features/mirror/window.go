@@ -17,22 +17,37 @@ const (
 	maxResponseTime = 2 * time.Second
 	// maxWindowBytes is just above the default fetch.max.bytes, which limits a source's responses.
 	maxWindowBytes = 64 << 20
+	// maxGrowth is how many times a request may exceed a response that was written. A small one fits into the windows of
+	// admission, and so shows no rate.
+	maxGrowth = 16
+	// firstWritable bounds the requests that precede the first large write. With less, a distant copy would start slower.
+	firstWritable = 24 << 20
 )
 
-// window sizes the requests of one fetcher by the rate of its last response.
+// window sizes the requests of one fetcher by the rate of its last response, and by that of its writes.
 type window struct {
 	rate float64 // bytes per second
+	// writable is how many bytes the fetcher can write in maxResponseTime. All its partitions wait for that.
+	writable int64
 }
 
 // want returns the bytes that fill a link. A near source gets usual, and a slow or idle one less.
 func (w *window) want(usual int64, roundTrip time.Duration) int64 {
 	filling := max(usual, int64(w.rate*windowRoundTrips*roundTrip.Seconds()))
 	timely := int64(w.rate * maxResponseTime.Seconds())
-	return max(min(filling, timely, maxWindowBytes), partitionBytes)
+	return max(min(filling, timely, w.writable, maxWindowBytes), partitionBytes)
 }
 
 func (w *window) observe(bytes int, took time.Duration) {
 	w.rate = float64(bytes) / max(took, time.Microsecond).Seconds()
+}
+
+// observeWrites takes the time that the appends of a response took. Only a long time lowers the limit.
+func (w *window) observeWrites(bytes int, took time.Duration) {
+	writable := int64(float64(bytes) * min(maxResponseTime.Seconds()/max(took, time.Microsecond).Seconds(), maxGrowth))
+	if writable > w.writable || took > maxResponseTime/2 {
+		w.writable = writable
+	}
 }
 
 // windowPool limits what the fetchers of all mirrors on a broker request beyond their usual sizes.
