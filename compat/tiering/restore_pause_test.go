@@ -177,3 +177,34 @@ func TestDryRunPausesOnlyForLostRecords(t *testing.T) {
 		r.Expect(4, "paused until", "topic restore --dry-run deleted --as clicks")
 	})
 }
+
+func TestDryRunDoesNotPauseForScheduledRetention(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, "sluice.remote.delete.delay.ms=20000", tieredByDefault, "log.retention.check.interval.ms=1000", "sluice.wal.max.bytes=0")
+		r.Sluice("topic create expired trimmed -p 1 -c retention.ms=80000")
+		r.Sluice("topic create shortened inherited -p 1")
+		for _, topic := range []string{"expired", "trimmed", "shortened", "inherited"} {
+			r.Produce(topic, 0, 5)
+		}
+		r.awaitBackedUp(map[string]int64{"expired-0": 5, "trimmed-0": 5, "shortened-0": 5, "inherited-0": 5})
+		time.Sleep(72 * time.Second)
+
+		r.Produce("trimmed", 5, 10)
+		r.Sluice("topic alter shortened --yes -c retention.ms=80000")
+		r.Sluice("config set broker log.retention.ms=80000 --yes")
+		time.Sleep(13 * time.Second)
+		r.Sluice("topic trim trimmed --to end --yes")
+		if left := r.Sluice("consume expired -o start -e"); strings.Contains(left, "\n") {
+			t.Fatalf("the records have not expired: %s", left)
+		}
+
+		r.Expect(0, "has not paused the purges", "topic restore --dry-run expired")
+		for _, topic := range []string{"inherited", "trimmed", "shortened"} {
+			r.Sluice(resumePurges)
+			r.Expect(0, "paused until", "topic restore --dry-run "+topic)
+		}
+
+		time.Sleep(time.Minute) // The pause keeps the expired objects.
+		r.Expect(0, "has not paused the purges", "topic restore --dry-run expired")
+	})
+}

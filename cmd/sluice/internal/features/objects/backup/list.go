@@ -133,6 +133,13 @@ type remainder struct {
 	extent
 	// newest is the last manifest whose objects all exist, with only its first object. It is nil if there is none.
 	newest *bucket.Manifest
+	// ages describe the objects, from the first to the one with the newest manifest's log start.
+	ages []objectAge
+}
+
+type objectAge struct {
+	next         kafkaproto.Offset
+	maxTimestamp int64
 }
 
 func (r *remainder) has(h holding) bool { return r != nil && r.newest != nil && r.extent.has(h) }
@@ -179,7 +186,15 @@ func (s *Service) readRemainder(ctx context.Context, p bucket.Partition, found *
 	if err != nil {
 		return remainder{}, err
 	}
-	return remainder{extent: j.extent(), newest: firstObjectOf(newest)}, nil
+
+	r := remainder{extent: j.extent(), newest: firstObjectOf(newest)}
+	for _, o := range j.log.Objects {
+		r.ages = append(r.ages, objectAge{next: o.Next, maxTimestamp: o.MaxTimestamp})
+		if o.Next > newest.LogStart {
+			break
+		}
+	}
+	return r, nil
 }
 
 // firstComplete returns the first of some manifests whose objects all exist, or nil.
