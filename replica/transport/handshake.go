@@ -114,6 +114,9 @@ func (r refusal) onWire() refusal {
 // unauthenticated reports whether the credentials were the reason.
 func (r refusal) unauthenticated() bool { return r == refusedSecret || r == refusedIdentity }
 
+// ErrTwin reaches Handler.PeerDown if the peer is connected to another process with this node's id.
+var ErrTwin error = refusedTwin
+
 // remedy is the advice for the operator of the rejected broker.
 func (r refusal) remedy() string {
 	if r == refusedTwin {

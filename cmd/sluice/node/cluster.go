@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,8 @@ type cluster struct {
 	byPrincipal bool
 	// hasDynamicTLS is valid once the metadata is loaded.
 	hasDynamicTLS func() bool
+	// stopReplaced ends this process, whose node id another one has taken.
+	stopReplaced func()
 }
 
 // seedsOf gives the seeds; none: the broker is alone.
@@ -67,6 +70,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	incarnation := 1 + rand.Uint64N(math.MaxInt64) // Zero means none.
 	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: incarnation, inviter: task.NewGroup(n.o.Machine.clock(), nil)}
 	c.hasDynamicTLS = n.hasDynamicTLS
+	c.stopReplaced = sync.OnceFunc(func() { n.o.OnFailed(errReplaced) })
 	var err error
 	if c.shared, err = n.chooseSharedPort(fsys, joined); err != nil {
 		return err
@@ -186,6 +190,9 @@ func (p peers) PeerDown(id kafkaproto.NodeID, err error) {
 	if m := p.c.member.Load(); m != nil {
 		p.c.ended.failed(id, err, m.Up(id))
 		m.PeerDown(id, err)
+		if errors.Is(err, transport.ErrTwin) && p.c.isCutOff(m) {
+			p.c.stopReplaced()
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/isolate"
 	"github.com/sluicelog/sluice/kafkaproto/network/memnet"
 )
@@ -69,6 +70,8 @@ type pod struct {
 	ip       netip.Addr
 	dir      string
 	settings map[string]string
+	clock    clock.Clock // nil for the system's
+	onFailed func(error)
 
 	process *memnet.Host
 	log     *output
@@ -107,7 +110,8 @@ func (p *pod) launch() {
 	p.process, p.cancel = virtualNet.Host(p.ip.String()), cancel
 	p.log, p.started = &output{}, make(chan struct{})
 	logs := slog.NewMultiHandler(slog.NewTextHandler(p.log, nil), slog.NewTextHandler(isolate.Log(t), nil))
-	o := Options{Static: static, Dir: p.dir, Logger: slog.New(logs).With("pod", p.ip), Machine: Machine{Network: podNetwork{p.process, p}}}
+	o := Options{Static: static, Dir: p.dir, Logger: slog.New(logs).With("pod", p.ip), OnFailed: p.onFailed}
+	o.Machine = Machine{Network: podNetwork{p.process, p}, Clock: p.clock}
 	go func() {
 		defer close(p.started)
 		p.node, p.err = Start(ctx, o)

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/liveness"
+	"github.com/sluicelog/sluice/replica/member"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -231,6 +232,25 @@ func (c *cluster) admits(id kafkaproto.NodeID) bool {
 		return true
 	}
 	return ctl.Image().Node(id) != nil
+}
+
+var errReplaced = errors.New("another process has replaced this broker, which stops so that it acknowledges no more records; " +
+	"do not start it again while the other one runs")
+
+// isCutOff reports whether this process was registered, and has lost the majority. It still serves its partitions of one
+// replica. A successor that a single peer rejects has the majority.
+func (c *cluster) isCutOff(m *member.Member) bool {
+	ctl := c.controller.Load()
+	if ctl == nil {
+		return false
+	}
+
+	select {
+	case <-ctl.Enrolled():
+		return !m.Quorum()
+	default:
+		return false
+	}
 }
 
 // isHung implements transport.Options.Hung. A successor may be registered, and thus unfenced, before it dials this node.
