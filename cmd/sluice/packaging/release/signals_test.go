@@ -46,3 +46,33 @@ func TestShellReactsToAStop(t *testing.T) {
 		}
 	}
 }
+
+// TestShellBelowInitPassesAStopOn uses a stand-in for Docker's init, which signals its child and ends with it.
+func TestShellBelowInitPassesAStopOn(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	dir := t.TempDir()
+	h.env = []string{"PATH=/usr/bin:/bin", "BASH_ENV=" + checkout.asset("development/signals"), "DIR=" + dir}
+	shell, err := os.ReadFile("/bin/sh")
+	check(t, err)
+	write(t, dir+"/sluice", string(shell)) // pidof finds no script.
+	write(t, dir+"/docker-init", `#!/bin/sh
+		"$@" &
+		until [ -e "$DIR/started" ] && grep -q sleeping /proc/$!/status; do sleep 0.01; done
+		kill $!
+		wait $!
+		echo status $?`)
+	write(t, dir+"/broker", `trap 'sleep 0.2; echo stopped; exit' TERM
+		sh -c '(sleep 0.1; exec bash -c "echo orphan; trap -p EXIT; :") &' | cat
+		: >"$DIR/started"
+		sleep 20 & wait`)
+	check(t, os.Chmod(dir+"/sluice", 0o755))
+	check(t, os.Chmod(dir+"/docker-init", 0o755))
+
+	script := `"$DIR/sluice" "$DIR/broker" & wait`
+	out, err := output(h.command("unshare", "--pid", "--fork", "--mount-proc", dir+"/docker-init", "bash", "-c", script))
+	check(t, err)
+	if want := "orphan\nstopped\nstatus 143"; strings.TrimSpace(string(out)) != want {
+		t.Errorf("the output is %q, want %q", out, want)
+	}
+}
