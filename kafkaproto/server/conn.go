@@ -177,6 +177,7 @@ func (c *Conn) enqueue(r *Request) bool {
 	}
 	c.mu.tail = r
 	c.mu.open++
+	c.in.pending = c.mu.open
 	c.in.deep = c.countedLocked() > c.srv.opt.MaxPipelined/2
 	c.mu.serving, c.mu.received = r, c.in.since
 	return true

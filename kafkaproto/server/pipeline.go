@@ -90,5 +90,9 @@ func (r *Request) CountBytes(n int64) bool {
 // calls it from Serve.
 func (r *Request) PipelineWait() time.Duration { return r.Conn.in.pipelineWait }
 
+// Pending returns how many requests of the connection had no response when this one was read, including itself. A handler
+// calls it from Serve.
+func (r *Request) Pending() int { return r.Conn.in.pending }
+
 // countedLocked returns the number of pending requests that count against Options.MaxPipelined.
 func (c *Conn) countedLocked() int { return c.mu.open - c.mu.charged }

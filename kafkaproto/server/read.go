@@ -60,6 +60,7 @@ type frameReader struct {
 
 	// These describe the request in Handler.Serve.
 	deep         bool // more than half of Options.MaxPipelined is taken
+	pending      int
 	pipelineWait time.Duration
 
 	// Patience with the peer: within a frame it must gain stallBytes per StallTimeout, between

@@ -74,6 +74,7 @@ func (b *Broker) produce(r *Request) {
 			records := t.Partitions[j].Records
 			var turn permit
 			if err == nil {
+				r.watchBatch(topic, records)
 				turn = op.awaitTurn(topic, rp.Partition, records, now)
 			}
 			if turn.waited { // The topic may have been closed or changed meanwhile.

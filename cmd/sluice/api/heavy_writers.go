@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 
 	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/controller/quota"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 const (
@@ -17,6 +19,8 @@ const (
 type heavyWriters struct {
 	list     samples.HeavyWriters
 	waitedMs atomic.Int64
+	// small lists the writers that their small batches hold back, whether writes are slowed or not.
+	small samples.HeavyWriters
 }
 
 // isKept notes a wait, and reports whether a writer has waited lately.
@@ -39,10 +43,24 @@ func (h *heavyWriters) count(r *Request, t *Topic, weight, nowMs int64, waits bo
 		return
 	}
 
-	a := r.actor()
-	client := samples.HeavyClient{Principal: a.Principal.String(), ClientID: a.ClientID, Address: addressText(a.Addr)}
-	h.list.Add(r.broker.Clock.Steady(), client, t.Name, info.unlistedBytes)
+	h.list.Add(r.broker.Clock.Steady(), r.heavyClient(), t.Name, info.unlistedBytes)
 	info.unlistedBytes = 0
+}
+
+func (r *Request) heavyClient() samples.HeavyClient {
+	a := r.actor()
+	return samples.HeavyClient{Principal: a.Principal.String(), ClientID: a.ClientID, Address: addressText(a.Addr)}
+}
+
+// watchBatch runs on the reader, for each batch that has arrived. Larger batches do not help a client that a quota holds back.
+func (r *Request) watchBatch(t *Topic, records []byte) {
+	if len(records) < batch.HeaderSize || (r.metering != nil && r.metering.Delay(quota.Produce) > 0) {
+		return
+	}
+
+	if bytes := r.Info().batches.Note(len(records), int(batch.Batch(records).Count()), r.Pending()); bytes > 0 {
+		r.broker.heavyWriters.small.Add(r.broker.Clock.Steady(), r.heavyClient(), t.Name, bytes)
+	}
 }
 
 // CountMirrored lists a mirror among the heavy writers. waits tells whether its bytes wait for admission.
@@ -52,5 +70,16 @@ func (b *Broker) CountMirrored(mirror, topic string, bytes int64, waits bool) {
 	}
 }
 
-// NameHeavyWriters sets the clients and topics of a slowdown.
-func (b *Broker) NameHeavyWriters(s *samples.Slowdown) { b.heavyWriters.list.Name(b.Clock.Steady(), s) }
+// NameWriters adds the clients of a slowdown, and those that small batches hold back.
+func (b *Broker) NameWriters(l *samples.Latency) {
+	now := b.Clock.Steady()
+	if l.Slowed != nil {
+		b.heavyWriters.list.Name(now, &l.Slowed.Writers)
+	}
+
+	var small samples.Writers
+	b.heavyWriters.small.Name(now, &small)
+	if len(small.Clients) > 0 {
+		l.SmallBatches = &small
+	}
+}

@@ -16,8 +16,12 @@ func (b *Broker) tagLatency(r *Request, request, response *kmsg.Tags) {
 	report := ext.LatencyReport{Denied: !r.permits(acl.Describe, acl.Cluster())}
 	if !report.Denied {
 		report.Latency = b.Node.Latency()
+		mayDescribe := func(topic string) bool { return r.permits(acl.Describe, acl.Topic(topic)) }
 		if s := report.Latency.Slowed; s != nil {
-			s.Restrict(func(topic string) bool { return r.permits(acl.Describe, acl.Topic(topic)) })
+			s.Restrict(mayDescribe)
+		}
+		if w := report.Latency.SmallBatches; w != nil {
+			w.Restrict(mayDescribe)
 		}
 		report.RoundTrips = b.Node.RoundTrips()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/valyala/bytebufferpool"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -62,6 +63,7 @@ type ClientInfo struct {
 	// The reader alone uses these.
 	writer        engine.Writer
 	unlistedBytes int64 // see heavyWriters
+	batches       samples.BatchWatch
 
 	pipelineWaits  pipelineWaits
 	awaitingLeader atomic.Int32 // its batches that wait for an election

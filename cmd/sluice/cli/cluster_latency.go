@@ -30,6 +30,7 @@ SLOWED then names the cause (disk, cpu_limit, replication or catch_up), and the 
 appear only if writers have waited.
 DISK is the mean duration of one sync, including those that the broker makes as a follower.
 NETWORK is the round trip to each other node, as node:time. A replicated write takes at least one.
+A note names a producer that a larger batch.size would speed up.
 The command fails if a listed broker does not report, after it has shown the others.`,
 		Example: `  sluice cluster latency
   sluice cluster latency -b broker-1:9092
@@ -56,6 +57,9 @@ func (e *env) showLatency(ctx context.Context, c *service.Client, form string) e
 	all, errs := cluster.Latencies(ctx, c, slices.Sorted(slices.Values(listed.NodeIDs())))
 	if len(all) > 0 {
 		errs = append(errs, show(e, form, latencyListing(all), all))
+	}
+	for _, advice := range cluster.BatchAdvice(all) {
+		e.say("note: %s", advice)
 	}
 	return errors.Join(errs...)
 }

@@ -52,9 +52,7 @@ func (w *writeWatch) sample(context.Context) time.Duration {
 // latency returns the recent produce latency. It is zero until the node samples.
 func (w *writeWatch) latency() activity.Latency {
 	l := w.history.Latency(w.counters())
-	if l.Slowed != nil {
-		w.n.broker.NameHeavyWriters(l.Slowed)
-	}
+	w.n.broker.NameWriters(&l)
 	return l
 }
 

@@ -37,6 +37,9 @@ func latencyTable(r *request, status *cluster.StatusReport) *table {
 		t.Footer = sentence(missing[0].Error())
 		t.Empty = empty{"Latency is not available", t.Footer}
 	}
+	for _, advice := range cluster.BatchAdvice(all) {
+		t.Footer = strings.TrimSpace(t.Footer + " " + sentence(advice))
+	}
 
 	for _, l := range all {
 		disk := latencyCell(l.DiskSyncMs, l.DiskSyncs)

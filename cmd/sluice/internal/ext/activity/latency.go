@@ -35,6 +35,8 @@ type Latency struct {
 	DiskSlow bool `json:"disk_slow"`
 	// Slowed is nil unless the broker has been holding back writes for the last seconds.
 	Slowed *Slowdown `json:"slowed,omitempty"`
+	// SmallBatches is nil unless a producer has been held back by the size of its batches; see BatchWatch.
+	SmallBatches *Writers `json:"small_batches,omitempty"`
 	// CPULimit is nil unless the broker warns of that limit.
 	CPULimit *CPULimit `json:"cpu_limit,omitempty"`
 }

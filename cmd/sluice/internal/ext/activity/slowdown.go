@@ -36,6 +36,11 @@ type Slowdown struct {
 	Cause string `json:"cause"`
 	// Percent is the part of the time in which some writer has waited.
 	Percent int `json:"percent"`
+	Writers
+}
+
+// Writers names the clients that a diagnosis is about.
+type Writers struct {
 	// Clients and Topics are those with the most bytes, the heaviest first.
 	Clients []HeavyClient `json:"clients"`
 	Topics  []string      `json:"topics"`
@@ -45,7 +50,7 @@ type Slowdown struct {
 }
 
 // Restrict removes the topics that a user may not describe, and the clients that mainly write to them.
-func (s *Slowdown) Restrict(mayDescribe func(topic string) bool) {
+func (s *Writers) Restrict(mayDescribe func(topic string) bool) {
 	s.Topics = slices.DeleteFunc(s.Topics, func(topic string) bool { return !mayDescribe(topic) })
 	s.Clients = slices.DeleteFunc(s.Clients, func(c HeavyClient) bool { return !mayDescribe(s.mainTopics[c]) })
 }
@@ -167,8 +172,8 @@ func (h *HeavyWriters) Add(now time.Duration, client HeavyClient, topic string, 
 	h.flows.add(flow{client, topic}, bytes)
 }
 
-// Name sets the clients and topics of a slowdown.
-func (h *HeavyWriters) Name(now time.Duration, s *Slowdown) {
+// Name sets the clients and topics.
+func (h *HeavyWriters) Name(now time.Duration, s *Writers) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.expire(now)

@@ -34,7 +34,7 @@ func TestWritersOfHiddenTopicsAreRemoved(t *testing.T) {
 	}
 
 	var s Slowdown
-	h.Name(0, &s)
+	h.Name(0, &s.Writers)
 	if len(s.Clients) != 2 || len(s.Topics) != 2 {
 		t.Errorf("each client's main topic must be listed, so that health can hide the client: %+v", s)
 	}
@@ -53,7 +53,7 @@ func TestWriterOfUnknownTopicIsNotNamed(t *testing.T) {
 	h.Add(0, HeavyClient{ClientID: "payroll"}, "salaries", 2*maxHeavyKeys)
 
 	var s Slowdown
-	h.Name(0, &s)
+	h.Name(0, &s.Writers)
 	s.Restrict(func(topic string) bool { return topic != "salaries" })
 	if !slices.Equal(s.Clients, []HeavyClient{{ClientID: "shop"}}) {
 		t.Errorf("a user who may not describe salaries sees %+v", s.Clients)
@@ -69,7 +69,7 @@ func TestHeavyWriters(t *testing.T) {
 	}
 
 	var s Slowdown
-	h.Name(21*time.Second, &s)
+	h.Name(21*time.Second, &s.Writers)
 	if !slices.Equal(s.Clients, []HeavyClient{{ClientID: "bulk"}, {ClientID: "half"}}) || !slices.Equal(s.Topics, []string{"backfill"}) {
 		t.Errorf("the heaviest are %+v", s)
 	}
@@ -77,7 +77,7 @@ func TestHeavyWriters(t *testing.T) {
 		t.Errorf("%d clients are kept", len(h.clients.current))
 	}
 
-	h.Name(time.Minute, &s)
+	h.Name(time.Minute, &s.Writers)
 	if len(s.Clients)+len(s.Topics) > 0 {
 		t.Errorf("after the load, the heaviest are %+v", s)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -41,6 +42,23 @@ func Latencies(ctx context.Context, c *service.Client, brokers []int32) (all []B
 		}
 	}
 	return all, missing
+}
+
+// BatchAdvice returns a sentence for each producer that its small batches hold back on any of the brokers.
+func BatchAdvice(all []BrokerLatency) []string {
+	var advice []string
+	for _, l := range all {
+		if l.SmallBatches == nil {
+			continue
+		}
+
+		for _, client := range l.SmallBatches.Clients {
+			advice = append(advice, client.String()+" is held back by small batches that are full; raise its batch.size, for example to 262144")
+		}
+	}
+
+	slices.Sort(advice)
+	return slices.Compact(advice)
 }
 
 func askLatency(ctx context.Context, c *service.Client, broker int32) (ext.LatencyReport, error) {
