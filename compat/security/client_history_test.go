@@ -2,6 +2,7 @@ package security
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -37,6 +39,7 @@ func TestClientHistoryOfAnOpenCluster(t *testing.T) {
 	s := site.StartWithRegistry(t, 3, smallInternalTopics...)
 	s.Sluice("topic create orders -p 3")
 	s.Sluice("topic create idle")
+	s.Sluice("topic create looked-up")
 	s.Sluice("queue create jobs")
 	s.Healthy()
 	ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
@@ -57,6 +60,8 @@ func TestClientHistoryOfAnOpenCluster(t *testing.T) {
 	registry := strings.TrimPrefix(s.RegistryURLs()[0], "http://")
 	_, _, err := site.Request(http.MethodPost, registry+"/subjects/idle-value/versions", `{"schema":"\"string\""}`)
 	s.Must(err)
+	s.Responds(s.Brokers[2].HTTP(), "/api/v1/topics/looked-up/keys/k", http.StatusNotFound, "")
+	s.Expect(0, `sluice-http .*Read +Topic:looked-up`, "topic clients looked-up")
 
 	for _, row := range []string{
 		`checkout +kgo .*Write +Topic:orders`, `checkout .*Write +TransactionalId:checkout-1`, `billing .*Read +Group:billing`,
@@ -65,6 +70,7 @@ func TestClientHistoryOfAnOpenCluster(t *testing.T) {
 		s.Expect(0, row, "cluster usage --resources")
 	}
 	s.Expect(0, `Read +Topic:jobs`, "topic clients jobs")
+	s.Expect(0, `(?s)open: listener PLAINTEXT .*on broker 1,2,3.*billing@127.0.0.1.*open: listener HTTP .*sluice-http@`, "cluster health")
 	s.Expect(0, `billing .*PLAINTEXT +no login, no TLS`, "cluster usage --open kgo")
 	s.Expect(0, `Recent clients of orders: .*checkout 127.0.0.1\) wrote`, "topic delete orders --dry-run")
 	s.Expect(0, `idle +- +unknown: the history is complete for only`, "topic unused")
@@ -83,19 +89,33 @@ func TestClientHistoryOfAnOpenCluster(t *testing.T) {
 		t.Errorf("the clients of the topic are %q, want %q", names, want)
 	}
 
-	for _, line := range []string{"cluster usage", "topic clients orders -o json", "topic delete orders --dry-run"} {
+	for _, line := range []string{"cluster usage", "cluster health", "topic clients orders -o json", "topic delete orders --dry-run"} {
 		if r := s.Try(line); strings.ContainsAny(r.Stdout+r.Stderr, "\x1b\u202e") {
 			t.Errorf("%s prints control characters: %q", line, r.Stdout+r.Stderr)
 		}
 	}
 	for path, want := range map[string]string{
-		"/clients": "checkout", "/topics/orders/groups": "checkout", "/topics-unused": "unknown: the history",
+		"/": "Open listeners", "/clients": "checkout", "/topics/orders/groups": "checkout", "/topics-unused": "unknown: the history",
 	} {
-		page, err := site.Get(s.Brokers[1].HTTP(), path)
-		if err != nil || !strings.Contains(page, want) || strings.Contains(page, "<b>") || strings.ContainsAny(page, "\x1b\u202e") {
-			t.Errorf("%s lacks %q or has a client's raw text: %v\n%s", path, want, err, page)
+		page := browse(t, s.Brokers[1].HTTP(), path)
+		if !strings.Contains(page, want) || strings.Contains(page, "<b>") || strings.ContainsAny(page, "\x1b\u202e") {
+			t.Errorf("%s lacks %q or has a client's raw text:\n%s", path, want, page)
 		}
 	}
+}
+
+func browse(t *testing.T, address, path string) string {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+path, nil)
+	noError(t, err)
+	req.Header.Set("Accept", "text/html")
+	resp, err := process.HTTPClient(nil).Do(req)
+	noError(t, err)
+	defer resp.Body.Close()
+
+	page, err := io.ReadAll(resp.Body)
+	noError(t, err)
+	return string(page)
 }
 
 func TestUnusedTopicsThroughFaults(t *testing.T) {

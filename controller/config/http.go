@@ -34,7 +34,7 @@ var (
 	basePath = regexp.MustCompile(`^(/\w[\w.~-]*)*/?$`)
 	// routePath matches the listeners' own routes, which stay available without the base path.
 	routePath = regexp.MustCompile(`^/(api|assets|brokers|clients|debug|docs|groups|livez|login|logout|metrics|mirrors|object-storage|` +
-		`queues|readyz|schemas|security|topics|topics-new|transactions)(/|$)`)
+		`queues|readyz|schemas|security|topics|topics-new|topics-unused|transactions)(/|$)`)
 )
 
 func checkBasePath(name, value string) error {

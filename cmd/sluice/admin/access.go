@@ -76,7 +76,7 @@ type caller struct {
 
 func anonymous(remoteAddr, route string) audit.Actor {
 	remote, _ := netip.ParseAddrPort(remoteAddr) // An invalid address matches only ACLs for all hosts.
-	return audit.Actor{Principal: authn.Anonymous, Addr: remote.Addr().Unmap().WithZone(""), Listener: "HTTP", Request: route}
+	return audit.Actor{Principal: authn.Anonymous, Addr: remote.Addr().Unmap().WithZone(""), Listener: uses.HTTPListener, Request: route}
 }
 
 // actorOf is the anonymous sender of a request, with what the client history needs.
@@ -170,7 +170,9 @@ func (s *Server) acceptsBearer() bool {
 func (c *caller) require(denied *kerr.Error, resource acl.Resource, ops ...acl.Operation) error {
 	for _, op := range ops {
 		allowed := c.broker.Authorizer.Allow(c.actor, op, resource)
-		note(c.broker, c.actor, uses.Access{Operation: op, Resource: resource, Denied: !allowed})
+		if !allowed || resource.Type != acl.TypeTopic { // Otherwise find notes more.
+			note(c.broker, c.actor, uses.Access{Operation: op, Resource: resource, Denied: !allowed})
+		}
 		if !allowed {
 			return kafkaproto.Faultf(denied, "%s lacks the %s permission on this %s", c.actor.Principal, op, resource.Type)
 		}
@@ -203,9 +205,11 @@ func (c *caller) find(ctx context.Context, q ask.Query) (*ask.Answer, error) {
 		return nil, err
 	}
 	answer, err := c.broker.FindWithinQuota(ctx, c.actor.Principal.String(), q)
+	what := uses.Read(name, kafkaproto.TopicID{})
 	if t := c.broker.Controller.Image().Topic(name); t != nil {
-		c.broker.Uses.Note(nil, new(uses.HTTPClient(c.actor)), uses.Read(t.Name, t.ID), int64(answer.Bytes()))
+		what.TopicID = t.ID
 	}
+	c.broker.Uses.Note(nil, new(uses.HTTPClient(c.actor)), what, int64(answer.Bytes()))
 	return answer, err
 }
 

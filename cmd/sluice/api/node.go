@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
@@ -24,6 +25,8 @@ type Node interface {
 
 	// Unready names the checks of /readyz that fail.
 	Unready() []string
+	// OpenListeners returns the listeners that take anonymous or unencrypted clients, without those clients.
+	OpenListeners() []uses.OpenListener
 	// Copies returns the progress of reassignments and rebuilds as of the last sample.
 	Copies() ext.CopyReport
 	// Latency returns the recent produce latency.

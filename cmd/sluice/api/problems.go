@@ -29,7 +29,14 @@ func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
 		for _, s := range b.Shares.Stuck() {
 			all = append(all, r.redactStuck(s).Problem())
 		}
-		ext.Problems.Put(response, ext.ProblemList{Problems: host.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())})
+		list := ext.ProblemList{Problems: host.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())}
+		if !list.Partial {
+			list.Open = b.Node.OpenListeners()
+			for i := range list.Open {
+				b.Uses.Describe(&list.Open[i])
+			}
+		}
+		ext.Problems.Put(response, list)
 	}
 	if ext.Obstacles.Has(request) {
 		ext.Obstacles.Put(response, b.Node.Obstacles(ctx))

@@ -21,7 +21,7 @@ func (e *env) clusterClientsCommand() *cobra.Command {
 		Long: `Lists refused connections, logins, joins and requests, rebalances, removed members, fenced producers, created,
 deleted and missing topics, settings without effect, full pipelines, dropped batches with acks=0, clients that take
 many producer ids, and remote clients that are sent to localhost. The newest comes last. Each TEXT must occur in the
-kind, code, client id, principal, address or resource.`,
+kind, code, client id, principal, address or resource. "sluice cluster usage" lists the clients themselves.`,
 		Example: `  sluice cluster clients
   sluice cluster clients member_removed billing
   sluice cluster clients -o json`,
@@ -33,10 +33,7 @@ kind, code, client id, principal, address or resource.`,
 				if err != nil {
 					return err
 				}
-				all = slices.DeleteFunc(all, func(d activity.Decision) bool {
-					fields := strings.ToLower(strings.Join(d.Fields(), "\n"))
-					return slices.ContainsFunc(args, func(text string) bool { return !strings.Contains(fields, strings.ToLower(text)) })
-				})
+				all = slices.DeleteFunc(all, func(d activity.Decision) bool { return !hasAll(d.Fields, args) })
 				if slices.Reverse(all); len(all) == 0 {
 					e.say("no recent decisions about clients")
 				}

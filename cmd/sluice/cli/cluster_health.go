@@ -17,6 +17,7 @@ func (e *env) clusterHealthCommand() *cobra.Command {
 		Short: "Report cluster problems, their impact and recommended actions",
 		Long: `Exit codes: 0 healthy, 1 degraded, 6 no broker is reachable. With -q the report is not printed.
 Warnings name risks, such as topics that tolerate no broker failure or have no backup; they do not change the exit code.
+Nor do the lines that begin with "open", which name the listeners that take anonymous or unencrypted clients.
 The command uses only the Kafka protocol, so it also works with Apache Kafka.`,
 		Example: `  sluice cluster health
   sluice cluster health -q || echo degraded
@@ -67,6 +68,9 @@ func healthText(w io.Writer, _ bool, pages []cluster.HealthReport) {
 	}
 	for _, s := range p.Warnings {
 		writeTo(w, "warning: %s\n", s.Text)
+	}
+	for _, l := range p.Open {
+		writeTo(w, "open: listener %s (%s) needs %s; latest clients: %s\n", l.Name, l.Place(), l.Lacks(), l.Latest())
 	}
 	writeNotes(w, p.Notes)
 }

@@ -80,6 +80,9 @@ func collectReport(ctx context.Context, c *client, timeout time.Duration) (all e
 				symptoms[i].Text = ""
 			}
 		}
+		for i := range health.Open {
+			health.Open[i].Clients = nil
+		}
 		all.Missing, health.Todo = health.Notes, nil
 		all.Files["status.json"], all.Files["problems.json"] = indented(status), indented(health)
 	}

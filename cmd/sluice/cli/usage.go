@@ -21,7 +21,7 @@ func (e *env) clusterUsageCommand() *cobra.Command {
 		Use:   "usage [TEXT...]",
 		Short: "Show which clients have used the cluster in the last 35 days",
 		Long: `Lists the clients, with the highest present rate first and then the most recent. Each TEXT must occur in the
-principal, client id, library, host, listener, operation or resource.`,
+principal, client id, library, host, listener, operation or resource. If a client fails, see "sluice cluster clients".`,
 		Example: `  sluice cluster usage                           # who causes the load now
   sluice cluster usage --open --since 1d         # who still comes without a login or TLS
   sluice cluster usage "librdkafka 1."           # who has an old library
@@ -42,7 +42,7 @@ principal, client id, library, host, listener, operation or resource.`,
 				if err != nil {
 					return err
 				}
-				l.Rows = slices.DeleteFunc(l.Rows, func(row clients.Line) bool { return (open && row.Open() == "") || !hasAll(row, args) })
+				l.Rows = slices.DeleteFunc(l.Rows, func(row clients.Line) bool { return (open && row.Open() == "") || !hasAll(row.Texts, args) })
 				return showHistory(e, form, l, l.Coverage, e.usageListing(resources), l.Rows)
 			})
 		},
@@ -54,12 +54,13 @@ principal, client id, library, host, listener, operation or resource.`,
 	return cmd
 }
 
-func hasAll(row clients.Line, texts []string) bool {
+// hasAll reports whether each text occurs in one of the fields, in any case.
+func hasAll(fields func() []string, texts []string) bool {
 	if len(texts) == 0 {
 		return true
 	}
-	fields := strings.ToLower(strings.Join(row.Texts(), "\n"))
-	return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(fields, strings.ToLower(text)) })
+	all := strings.ToLower(strings.Join(fields(), "\n"))
+	return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(all, strings.ToLower(text)) })
 }
 
 func (e *env) topicClientsCommand() *cobra.Command {

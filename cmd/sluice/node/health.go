@@ -36,6 +36,7 @@ func (n *Node) startAdmin() error {
 	}
 	access.SingleSignOn.Probe()
 	n.logins.signOn = access.SingleSignOn
+	n.openHTTP = n.unsecuredHTTP(access, slices.Concat(o.Addrs, h.RegistryListeners))
 	n.admin = admin.New(o)
 	err = n.admin.Start()
 	_, layer, set := n.o.Static.Lookup("sluice.http.listeners")
@@ -44,6 +45,7 @@ func (n *Node) startAdmin() error {
 	}
 	n.o.Logger.Warn("metrics and health endpoints are disabled: " + err.Error())
 	o.Addrs = nil
+	n.openHTTP = n.unsecuredHTTP(access, h.RegistryListeners)
 	n.admin = admin.New(o)
 	return n.admin.Start()
 }

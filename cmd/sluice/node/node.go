@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -98,6 +99,7 @@ type Node struct {
 
 	admin        *admin.Server
 	registryURLs []url.URL
+	openHTTP     uses.OpenListener
 	connections  admin.Connections
 	replication  admin.Replication
 	phase        atomic.Pointer[phase] // nil while clients are served

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
@@ -37,6 +38,8 @@ type ProblemList struct {
 	Problems []host.Problem `json:"problems"`
 	// Partial is true if the client lacks Describe on the cluster.
 	Partial bool `json:"partial,omitempty"`
+	// Open is empty if Partial is true, and before release 0.13.
+	Open []uses.OpenListener `json:"open,omitempty"`
 }
 
 // ProgressQuery names a group, and the topics whose traffic is wanted.

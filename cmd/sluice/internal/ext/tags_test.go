@@ -62,7 +62,7 @@ func TestGoldenTags(t *testing.T) {
 	checkBytes(t, Jobs, authz.JobReport{Jobs: []authz.Job{{Kind: "view", Name: "v", Target: "t", Author: "User:a"}}, Incomplete: "i"},
 		`51F9:{}`, `51F9:{"jobs":[{"kind":"view","name":"v","target":"t","author":"User:a"}],"incomplete":"i"}`)
 	problem := host.Problem{Kind: "k", Severity: host.Error, Text: "t", Remedy: "r", Group: "g", Topics: []string{"a/0"}}
-	checkBytes(t, Problems, ProblemList{[]host.Problem{problem}, true},
+	checkBytes(t, Problems, ProblemList{Problems: []host.Problem{problem}, Partial: true},
 		`51FA:`, `51FA:{"problems":[{"kind":"k","severity":"error","text":"t","remedy":"r","group":"g","topics":["a/0"]}],"partial":true}`)
 	checkBytes(t, Obstacles, []string{"a"}, `5264:`, `5264:["a"]`)
 	checkBytes(t, Latency, LatencyReport{Denied: true}, `5347:`, `5347:{"latency":{"window_ms":0,"requests":0,"mean_ms":0,"p99_ms":0,"sync_ms":0,`+

@@ -43,7 +43,7 @@ func overview(r *request) (*page, error) {
 		lag := report.GroupLag(name)
 		behind.add(linked(name, groupURL(name)), trend(latest(lag, compact), lag))
 	}
-	return p.add(columns{busiest, behind}), nil
+	return p.add(columns{busiest, behind}).add(openListeners(health.Open)...), nil
 }
 
 // largest returns the topics, or for lag the groups, with the largest first sample.

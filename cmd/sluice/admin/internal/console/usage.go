@@ -8,6 +8,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/clients"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
 // historyBlocks lists the client history, filtered by the search box.
@@ -37,6 +38,15 @@ func historyBlocks(r *request, q uses.Query) []block {
 		t.add(cells...)
 	}
 	return []block{t, coverageNotice(l.Coverage)}
+}
+
+func openListeners(all []cluster.OpenListener) []block {
+	t := newTable("Open listeners", "Listener", "Needs", "Latest clients")
+	t.Actions = []link{to("All their clients", "/clients?open=on"), to("How to secure them", "/docs/security/setup")}
+	for _, l := range all {
+		t.add(long(l.Name).noting(l.Place()), text(l.Lacks()), long(l.Latest()))
+	}
+	return t.unlessEmpty()
 }
 
 func coverageNotice(c clients.Coverage) notice {

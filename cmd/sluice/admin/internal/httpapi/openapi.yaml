@@ -956,7 +956,28 @@ components:
         works: {type: array, items: {type: string}}
         todo: {type: array, items: {type: string}}
         warnings: {type: array, items: {$ref: '#/components/schemas/Symptom'}}
+        open_listeners: {type: array, items: {$ref: '#/components/schemas/OpenListener'}}
         notes: {type: array, items: {type: string}, description: Checks that were skipped for lack of a permission.}
+    OpenListener:
+      type: object
+      description: A listener that takes clients without a login, or without TLS.
+      required: [name, addresses, anonymous, cleartext, watched_ms, brokers]
+      properties:
+        name: {type: string}
+        addresses: {type: array, items: {type: string}}
+        anonymous: {type: boolean}
+        cleartext: {type: boolean}
+        clients: {type: array, items: {$ref: '#/components/schemas/Visitor'}, description: The latest five of those clients.}
+        watched_ms: {type: integer, format: int64, description: For how long all of the brokers have recorded their clients.}
+        brokers: {type: array, items: {type: integer, format: int32}}
+    Visitor:
+      type: object
+      required: [principal, client_id, host, idle_ms]
+      properties:
+        principal: {type: string}
+        client_id: {type: string}
+        host: {type: string}
+        idle_ms: {type: integer, format: int64}
     Symptom:
       type: object
       required: [kind, text, brokers, partitions]

@@ -31,6 +31,8 @@ type coverage struct {
 	image       *meta.Image
 }
 
+func (c *coverage) watched(now int64) int64 { return min(now-c.since, Retention.Milliseconds()) }
+
 func (c *coverage) addGap(g Gap, now int64) {
 	if !g.Harmless {
 		c.since = now

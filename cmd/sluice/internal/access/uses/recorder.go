@@ -27,7 +27,6 @@ const (
 	maxNameBytes = 1024 // of a resource
 
 	rateSlotMs = 10_000
-	anonymous  = "User:ANONYMOUS"
 )
 
 // Options configure a Recorder.
@@ -94,7 +93,7 @@ func (r *Recorder) Note(cache *Cache, who *Client, what Access, bytes int64) {
 	who.ClientID = clip(who.ClientID)
 	who.Software = clip(who.Software)
 	who.Version = clip(who.Version)
-	who.Anonymous = who.Principal.String() == anonymous
+	who.Anonymous = who.Principal.String() == AnonymousPrincipal
 	if len(what.Resource.Name) > maxNameBytes {
 		what = what.unnamed()
 	}

@@ -299,6 +299,26 @@ func TestClientListIsFair(t *testing.T) {
 	}
 }
 
+func TestOpenListenerHasItsLatestClients(t *testing.T) {
+	r := newRig(t, MaxBytes)
+	for n := range maxVisitors + 2 {
+		r.Note(nil, user("ANONYMOUS", fmt.Sprint(n)), r.reading("orders"), 1)
+		r.clock.Advance(time.Second)
+	}
+	r.Note(nil, user("ANONYMOUS", "0"), r.reading("idle"), 1)
+	r.Note(nil, user("known", "logged-in"), r.reading("idle"), 1)
+
+	l := OpenListener{Name: "L", Anonymous: true}
+	r.Describe(&l)
+	var got []string
+	for _, c := range l.Clients {
+		got = append(got, c.ClientID)
+	}
+	if !slices.Equal(got, []string{"0", "6", "5", "4", "3"}) || l.WatchedMs != 7000 {
+		t.Errorf("got %+v", l)
+	}
+}
+
 func FuzzFile(f *testing.F) {
 	r := newRig(f, MaxBytes)
 	who := user("a", "\xff\x1b[2J")

@@ -88,7 +88,7 @@ func (r *Recorder) Report(q Query, mayDescribe func(acl.Resource) bool) Report {
 
 	r.mu.Lock()
 	report.Brokers = slices.Sorted(maps.Keys(r.coverage.directories))
-	report.WatchedMs = min(now-r.coverage.since, Retention.Milliseconds())
+	report.WatchedMs = r.coverage.watched(now)
 	report.Gaps = slices.Clone(r.coverage.gaps)
 	r.mu.Unlock()
 

@@ -13,6 +13,9 @@ import (
 // Retention is the running time for which an idle row is kept. It is longer than a month, so that a monthly job shows.
 const Retention = 35 * 24 * time.Hour
 
+// AnonymousPrincipal is the principal of a client without a login.
+const AnonymousPrincipal = "User:ANONYMOUS"
+
 // The client ids of in-process connections. Their callers cannot choose one.
 const (
 	HTTPClientID     = "sluice-http"

@@ -91,13 +91,16 @@ func (l Line) Client() string {
 func (l Line) Library() string { return strings.TrimSpace(l.Software + " " + l.Version) }
 
 // Open says what the client's connection lacks, or is empty.
-func (l Line) Open() string {
+func (l Line) Open() string { return Lacks(l.Anonymous, l.Cleartext) }
+
+// Lacks says what a connection or a listener lacks, or is empty.
+func Lacks(login, tls bool) string {
 	switch {
-	case l.Anonymous && l.Cleartext:
+	case login && tls:
 		return "no login, no TLS"
-	case l.Anonymous:
+	case login:
 		return "no login"
-	case l.Cleartext:
+	case tls:
 		return "no TLS"
 	}
 	return ""

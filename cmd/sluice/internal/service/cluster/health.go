@@ -22,6 +22,8 @@ type HealthReport struct {
 	Todo     []string  `json:"todo"`
 	// Warnings are risks that do not make the cluster unhealthy.
 	Warnings []Symptom `json:"warnings,omitempty"`
+	// Open lists the listeners that take anonymous or unencrypted clients. They are neither problems nor warnings.
+	Open []OpenListener `json:"open_listeners,omitempty"`
 	// Notes name the checks that were skipped for lack of a permission.
 	Notes []string `json:"notes,omitempty"`
 	// Summary counts the brokers and partitions.

@@ -47,13 +47,14 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *service.Client, v *Vie
 	for i, id := range up {
 		v.nameFullRacks(lists[i].Problems)
 		all[id] = lists[i].Problems
+		r.addOpen(id, lists[i].Open)
 		if errs[i] != nil && !errors.Is(errs[i], ext.ErrAbsent) {
 			all[id] = []host.Problem{unchecked(fmt.Errorf("broker %d: %w", id, errs[i]))}
 		}
 	}
 	if slices.ContainsFunc(lists, func(l ext.ProblemList) bool { return l.Partial }) {
-		r.Notes = append(r.Notes, "certificates, mirrors, object storage and the authors of views and queues are not checked without the "+
-			"Describe permission on the cluster")
+		r.Notes = append(r.Notes, "open listeners, certificates, mirrors, object storage and the authors of views and queues are not "+
+			"checked without the Describe permission on the cluster")
 	}
 	return all
 }
