@@ -55,7 +55,8 @@ func (p *Partition) cutSinceLocked(cuts uint64) kafkaproto.Offset {
 func (p *Partition) errCutLocked(cuts uint64, end kafkaproto.Offset) error {
 	if p.mu.droppedAt > cuts {
 		return kafkaproto.Faultf(kerr.NotEnoughReplicasAfterAppend,
-			"the disk of broker %d had no space for the records of %s up to offset %d; other replicas may have them", p.self[0], p.tp, end)
+			"broker %d dropped the uncommitted records of %s up to offset %d for a snapshot or for lack of space; other replicas may have them",
+			p.self[0], p.tp, end)
 	}
 	return errCut(p.tp, end)
 }

@@ -48,7 +48,7 @@ type Partition struct {
 		notified  kafkaproto.Offset // the synced offset at the last endSyncWaits
 		watchers  []*Watcher
 		cutAt     []kafkaproto.Offset // of the last cuts
-		droppedAt uint64              // the value of cuts after the last one that dropped unwritten records
+		droppedAt uint64              // the value of cuts after the last one whose records other replicas may commit
 	}
 }
 

@@ -327,6 +327,7 @@ func (g *Group) install(snap *pb.Snapshot) error {
 	g.staged, g.last, g.conf, g.confAt = nil, t, snap.Metadata.ConfState, t
 	g.confIndex, g.exclusion.essentialFrom = snap.Metadata.Index, snap.Metadata.Index
 	g.out.Conf = &snap.Metadata.ConfState
+	g.out.Dropped = true // The snapshot may hold the uncommitted batches that it replaced.
 	g.hw, g.out.Committed = max(g.hw, ref.Next), true
 	return nil
 }

@@ -54,7 +54,7 @@ type Output struct {
 	Snapshots []pb.Message
 	// Truncated: batches from this offset on are gone; -1: none.
 	Truncated kafkaproto.Offset
-	Dropped   bool // some of them were never written here, and other replicas may commit them (P9)
+	Dropped   bool // other replicas may commit some of them: they were never written here (P9), or a snapshot replaced them
 	// HighWatermark, and whether it or the commit index moved.
 	HighWatermark kafkaproto.Offset
 	Committed     bool
