@@ -22,8 +22,11 @@ type Client struct {
 	next  int32                  // sequence of the next new batch
 	epoch kafkaproto.LeaderEpoch // the highest of the leaders written to: clients do not go back
 	open  []*write
-	acked int
 	more  int // new writes to be sent although all is healed
+
+	// These differ from pid and 0 only in the worlds of short_lived.go, where pid and next still name the values.
+	producer kafkaproto.ProducerID
+	first    int32 // the write that the producer sends as sequence 0
 }
 
 // write is one batch on its way.
@@ -38,7 +41,7 @@ type write struct {
 }
 
 func newClient(w *World, p *Part, pid kafkaproto.ProducerID) *Client {
-	return &Client{w: w, p: p, pid: pid}
+	return &Client{w: w, p: p, pid: pid, producer: pid}
 }
 
 // leader is a broker that says it leads, in no earlier epoch than the leader before. One that was deposed may
@@ -136,20 +139,24 @@ func (c *Client) step() {
 	if at == nil {
 		return
 	}
-	// A leader that has never heard of the producer takes any sequence as its first: what has no answer from
+	// A leader that may have forgotten the producer takes any sequence as its first: what has no answer from
 	// another broker goes there before what is new.
-	if slices.ContainsFunc(c.open, func(x *write) bool { return !x.done && x.broker != nil && x.broker != at }) {
+	overtakes := c.awaitsFirst() && c.isProtected(at)
+	if !overtakes && slices.ContainsFunc(c.open, func(x *write) bool { return !x.done && x.broker != nil && x.broker != at }) {
 		for _, x := range c.open {
 			x.broker = nil
 		}
 	}
+	// At such a leader the first batch goes alone: if it rejects that, it would accept the second as the producer's first.
+	mayFollow := func(sequence int32) bool { return sequence == c.first || overtakes || !c.awaitsFirst() }
 	for _, x := range c.open {
-		if x.broker == nil && !x.done && !c.send(at, x) {
+		if x.broker == nil && !x.done && !(mayFollow(x.sequence) && c.send(at, x)) {
 			return
 		}
 	}
-	// The first batch goes alone: a broker that rejects it would accept the second as the producer's first.
-	if len(c.open) < 5 && (c.acked > 0 || c.next == 0) && (!c.w.healing || c.next == 0 || c.more > 0) {
+	if c.hasFinished() {
+		c.restart(at)
+	} else if len(c.open) < 5 && mayFollow(c.next) && (!c.w.healing || c.next == 0 || c.more > 0) {
 		c.more = max(0, c.more-1)
 		x := &write{sequence: c.next, value: fmt.Sprintf("%d:%d", c.pid, c.next)}
 		c.next++
@@ -167,8 +174,11 @@ func (c *Client) send(b *Broker, x *write) bool {
 	x.attempt++
 	x.broker, x.boot, x.since = b, b.boot, 0
 	attempt, minInSync, end, inOrder := x.attempt, b.minInSync(c.p), ep.LogEnd(), !c.lower(x)
-	records := c.w.oneRecord(c.p, batch.BuilderOptions{Producer: &batch.Producer{ID: c.pid, BaseSequence: x.sequence}}, x.value)
-	b.produce(c.p, records, produceOptions{acks: -1}, func(at kafkaproto.Offset, err error) {
+	records := c.w.oneRecord(c.p, batch.BuilderOptions{Producer: &batch.Producer{ID: c.producer, BaseSequence: x.sequence - c.first}}, x.value)
+	if c.awaitsFirst() && x.sequence != c.first {
+		c.w.Stats.Overtakers++
+	}
+	b.produce(c.p, records, produceOptions{acks: -1, old: c.w.hasShortLived()}, func(at kafkaproto.Offset, err error) {
 		if err == nil { // this holds even if the client has retried elsewhere
 			c.w.check.acked(c.p, at, x.value)
 			c.w.check.spread(b, c.p, at, x.value, min(minInSync, b.minInSync(c.p)))
@@ -177,7 +187,6 @@ func (c *Client) send(b *Broker, x *write) bool {
 		case x.done || x.attempt != attempt:
 		case err == nil:
 			x.done = true
-			c.acked++
 			c.w.Stats.Acked++
 			fmt.Fprint(c.w.digest, x.value, at)
 		case retriable(err) || errors.Is(err, kerr.OutOfOrderSequenceNumber) && !inOrder:

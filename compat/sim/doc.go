@@ -33,6 +33,7 @@
 // The worlds of outage.go instead have one lasting fault that a guarantee tolerates. In those of full_disks.go unequal
 // disks fill. Those of controllers.go have three dedicated controllers, and in those of distance.go the brokers are far apart.
 // In those of pauses.go a leader pauses for 0.2 to 3 s, all brokers restart one after the other, and clients start meanwhile.
+// In those of short_lived.go each producer sends three batches, and does not wait for the first.
 //
 // # Invariants
 //

@@ -175,6 +175,7 @@ var errDisconnected = errors.New("the broker closed the connection")
 type produceOptions struct {
 	acks          int16
 	transactional *string
+	old           bool // version 6, with which a client needs no name to have its first batch protected
 }
 
 // produce sends one batch, addressed by topic name or by topic id.
@@ -184,6 +185,9 @@ func (b *Broker) produce(p *Part, records batch.Batch, o produceOptions, done fu
 		Topics: []kmsg.ProduceRequestTopic{{
 			Topic: p.tp.Topic, TopicID: p.id.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}},
 		}},
+	}
+	if o.old {
+		req.Version = 6
 	}
 	b.request(req, func(r kmsg.Response) {
 		if r == nil {

@@ -65,6 +65,7 @@ type Stats struct {
 	Transactions int // committed transactions
 	Prepared     int // transactions prepared for two-phase commit
 	Matches      int // records fetched from the view
+	Overtakers   int // batches sent while their producer's first had no response
 	Unapplied    int // crashes with several membership changes written but not applied
 	Deliveries   int // to share consumers
 	DeadLetters  int
@@ -90,6 +91,7 @@ func (s *Stats) Add(o Stats) {
 	s.WALCommits += o.WALCommits
 	s.WALSaved += o.WALSaved
 	s.Acked += o.Acked
+	s.Overtakers += o.Overtakers
 	s.Fetched += o.Fetched
 	s.Failovers += o.Failovers
 	s.Moves += o.Moves

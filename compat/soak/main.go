@@ -59,6 +59,7 @@ var proofs = []proof{
 	{"a lone bulk load on many partitions", "./compat/overload", "TestWideLoadAlone", 10, 1},
 	{"two-replica failover", "./compat/sim", "TestTwoReplicas", 2000, 1},
 	{"pauses and restarts of all brokers", "./compat/sim", "TestPauses", 1000, 1},
+	{"short-lived producers", "./compat/sim", "TestShortLivedProducers", 1000, 1},
 	{"progress during lasting faults", "./compat/sim", "TestOutages", 2000, 1},
 	{"object storage with faults", "./compat/sim", "TestTiering", 500, 1},
 	{"uploads by deposed leaders", "./cmd/sluice/internal/features/objects/tiering", "TestModel", 5000, 1},
