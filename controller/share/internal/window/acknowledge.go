@@ -129,13 +129,16 @@ func (w *Window) retryAt(wall int64, deliveries int16) int64 {
 }
 
 // LimitWaits shortens the backoffs and inherited locks that end more than slack later than the policy allows, because
-// the clock that set them was ahead. It leaves the times from delay headers alone.
+// the clock that set them was ahead. They last as long as if they began now. It leaves the times from delay headers alone.
 func (w *Window) LimitWaits(wall, slack int64) {
 	latest := min(wall+min(max(w.Policy.LockDuration, w.Policy.Backoff, w.Policy.MaxBackoff), maxValue), maxValue)
 	w.runs.update(Range{0, w.end - 1}, func(r run) run {
 		if (r.status == available || r.status == blocked) && r.value > latest+slack && (r.deliveries > 0 || r.First >= w.scanned) {
-			if r.value = latest; r.deliveries == 0 {
-				w.holds.add(latest)
+			r.value = min(wall+w.Policy.LockDuration, latest)
+			if r.deliveries == 0 {
+				w.holds.add(r.value)
+			} else {
+				r.value = max(r.value, w.retryAt(wall, r.deliveries))
 			}
 			w.unsaved.touch(r.Range)
 		}

@@ -123,15 +123,17 @@ func TestLocks(t *testing.T) {
 
 func TestWaitsOfAClockThatWasAheadAreLimited(t *testing.T) {
 	const wall, slack, ahead = 1000, 60, 1_000_000
-	w := &Window{end: 4, scanned: 1, Policy: Policy{LockDuration: 30, Backoff: 10, MaxBackoff: 100}}
-	for i, r := range []run{{value: ahead}, {value: ahead + 1}, {value: ahead, deliveries: 1}, {value: wall + 100 + slack, deliveries: 1}} {
+	w := &Window{end: 5, scanned: 1, Policy: Policy{LockDuration: 30, Backoff: 10, MaxBackoff: 100}}
+	for i, r := range []run{
+		{value: ahead}, {value: ahead + 1}, {value: ahead, deliveries: 1}, {value: ahead, deliveries: 4}, {value: wall + 100 + slack, deliveries: 1},
+	} {
 		r.Range, r.status = Range{offset(i), offset(i)}, available
 		w.runs.push(r)
 	}
 	w.LimitWaits(wall, slack)
-	// A delay from a header, an inherited lock, a backoff, and a backoff within the slack.
-	want := []int64{ahead, wall + 100, wall + 100, wall + 100 + slack}
-	for r := range w.runs.all(Range{0, 3}) {
+	// A delay from a header, an inherited lock, a lock or a short backoff, a long backoff, and a backoff within the slack.
+	want := []int64{ahead, wall + 30, wall + 30, wall + 81, wall + 100 + slack}
+	for r := range w.runs.all(Range{0, 4}) {
 		if r.value != want[r.First] || r.Len() != 1 || r.First == 1 && !w.holds.covers(r) {
 			t.Errorf("%+v, want the time %d", r, want[r.First])
 		}
