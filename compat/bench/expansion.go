@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/volume"
 )
 
 const (
@@ -38,7 +39,7 @@ func (s settings) runExpansion(t *table, binary string) (err error) {
 	stage := volumeStage{settings: s, binary: binary, dir: filepath.Join(s.dir, "of-6")}
 	defer func() { err = errors.Join(err, stage.volumes.close()) }()
 
-	var devices []deviceOptions
+	var devices []volume.Options
 	for i := range 6 {
 		o := s.volume.device
 		o.Dir = filepath.Join(stage.dir, fmt.Sprint("data-", i+1))

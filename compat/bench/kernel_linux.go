@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -22,17 +21,6 @@ func enterNewNetwork() error { return unix.Unshare(networkNamespace) }
 
 // enterNetwork moves this thread to an existing network namespace.
 func enterNetwork(namespace *os.File) error { return unix.Setns(int(namespace.Fd()), networkNamespace) }
-
-// populate allocates the pages of a mapping, which otherwise the first write to each does.
-func populate(mapping []byte) { _ = unix.Madvise(mapping, unix.MADV_POPULATE_WRITE) }
-
-// sleepUntil is more precise than time.Sleep, which can round up to a millisecond.
-func sleepUntil(due time.Time) {
-	for left := time.Until(due); left > 0; left = time.Until(due) {
-		pause := unix.NsecToTimespec(int64(left))
-		_ = unix.Nanosleep(&pause, nil) // The loop continues after a signal.
-	}
-}
 
 func openTUN() (*os.File, error) {
 	request, err := unix.NewIfreq(linkDevice)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"time"
 )
 
 const (
@@ -21,9 +20,5 @@ func unshare(c *exec.Cmd, _ uintptr) { c.Err = errNeedsLinux }
 func enterNewNetwork() error { return errNeedsLinux }
 
 func enterNetwork(*os.File) error { return errNeedsLinux }
-
-func populate([]byte) {}
-
-func sleepUntil(due time.Time) { time.Sleep(time.Until(due)) }
 
 func openTUN() (*os.File, error) { return nil, errNeedsLinux }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicelog/sluice/compat/internal/volume"
 )
 
 const (
@@ -111,7 +113,7 @@ func (l *link) receive(queue chan<- *packet) {
 
 func (l *link) deliver(queue <-chan *packet) {
 	for p := range queue {
-		sleepUntil(p.due)
+		volume.SleepUntil(p.due)
 
 		if _, err := l.device.Write(p.bytes[:p.size]); err != nil {
 			reportLinkError(err)

@@ -14,8 +14,8 @@
 //	M3  A figure is the median over the pairs, and so is its ratio; the spread of each is shown.
 //	M4  A topic's files are gone before the next run begins.
 //
-// With -volume, each broker's file system is on a device with the limits of a cloud volume, which a process
-// `bench device` serves from memory. With -full, such a broker has thousands of partitions and segments.
+// With -volume, each broker's file system is on a device with the limits of a cloud volume, which package volume
+// serves from memory. With -full, such a broker has thousands of partitions and segments.
 //
 // With -distances, the driver runs in a network namespace of its own, and delays the packets between the brokers.
 //
@@ -45,14 +45,15 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/sluicelog/sluice/compat/internal/volume"
 )
 
 func main() {
+	volume.ServeIfAsked()
 	var err error
 	if len(os.Args) > 1 && os.Args[1] == "load" {
 		err = runLoad(os.Stdin, os.Stdout)
-	} else if len(os.Args) > 1 && os.Args[1] == "device" {
-		err = runDevice(os.Stdin, os.Stdout)
 	} else if len(os.Args) > 1 && os.Args[1] == "application" {
 		err = runApplication(os.Stdin, os.Stdout)
 	} else if len(os.Args) > 1 && os.Args[1] == "bulk" {

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/sluicelog/sluice/compat/internal/volume"
 )
 
 // volumeSettings are the flags of -volume.
@@ -23,7 +25,7 @@ type volumeSettings struct {
 	on, replay  bool
 	connections int
 	gigabytes   float64
-	device      deviceOptions
+	device      volume.Options
 }
 
 func (s *volumeSettings) register(f *flag.FlagSet) {
@@ -118,7 +120,7 @@ func (s volumeSettings) bytes(n int) int64 { return int64(s.gigabytes*1e9) / int
 
 // mount creates the directories of n brokers.
 func (s *volumeStage) mount(n int, two bool) (err error) {
-	var devices []deviceOptions
+	var devices []volume.Options
 	add := func(name string, resident int64) string {
 		o := s.volume.device
 		o.Dir, o.Resident = filepath.Join(s.dir, name), resident
@@ -337,7 +339,7 @@ func (s *volumeStage) written() (sum deviceWrites) {
 		return writesTo(s.dir)
 	}
 	for _, v := range s.volumes {
-		w := writesTo(v.dir)
+		w := writesTo(v.Dir)
 		sum.Requests, sum.Bytes = sum.Requests+w.Requests, sum.Bytes+w.Bytes
 	}
 	return sum
@@ -396,7 +398,7 @@ func (s *volumeStage) dropCaches(b *system, topic string) error {
 		return cmp.Or(err, b.evict(topic))
 	}
 	for _, v := range s.volumes {
-		if err := cmp.Or(v.unmount(), v.mount()); err != nil {
+		if err := cmp.Or(v.Unmount(), v.Mount()); err != nil {
 			return err
 		}
 	}

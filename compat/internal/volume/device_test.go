@@ -1,4 +1,4 @@
-package main
+package volume
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ func TestDeviceKeepsBothLimits(t *testing.T) {
 		"small requests meet the IOPS":         {3000, 4096, 3000, time.Second - deviceBurst},
 		"a large request is several":           {25, 1 << 20, 100, time.Second - deviceBurst},
 	} {
-		limits := throttle{deviceOptions: deviceOptions{MiBps: 125, IOPS: c.iops, Latency: time.Millisecond}}
+		limits := throttle{Options: Options{MiBps: 125, IOPS: c.iops, Latency: time.Millisecond}}
 		now := time.Now()
 		var done time.Time
 		for range c.requests {
