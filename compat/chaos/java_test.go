@@ -12,7 +12,7 @@ import (
 // TestJava runs applications on Kafka's Java client through the faults, with many moves of leaders before each.
 // java/Workload.java lists the only exceptions that they may get.
 func TestJava(t *testing.T) {
-	amount := tier.Of(t, 30, seed.OfCommit())
+	amount := tier.Of(t, 40, seed.OfCommit())
 	classes := compileJava(t)
 	w := newWorld(t, 3, amount.Seed, history.Options{Writers: 1, Members: 1, Rate: 50})
 	java := startJava(t, classes, w.seeds, amount.Seed)
