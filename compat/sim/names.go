@@ -13,6 +13,10 @@ import (
 // the election or finds itself isolated.
 const newsTime = 1500 * time.Millisecond
 
+// stepDownTime replaces newsTime for the former leader of two replicas. If only the link between them fails, it neither hears of
+// the election nor is isolated. Raft makes it step down within two election timeouts of finding its peer dead.
+const stepDownTime = 2500 * time.Millisecond
+
 // guessTime is nearly the pause before an isolated broker's guess of a coordinator.
 const guessTime = 900 * time.Millisecond
 
@@ -118,9 +122,18 @@ func (n *names) entry(from *Broker, id kafkaproto.PartitionID, code int16, leade
 	}
 
 	n.claim(from, k, kafkaproto.NodeID(leader))
-	if floor := n.floor(from, id); k.epoch < floor && from.member.Quorum() {
+	within := newsTime
+	if kafkaproto.NodeID(leader) == from.node && n.hasTwoReplicas(id) {
+		within = stepDownTime
+	}
+	if floor := n.floor(from, id, within); k.epoch < floor && from.member.Quorum() {
 		n.w.fail("old-epoch", "%s names %d for %s in epoch %d, which has a committed record of epoch %d", from, leader, id, epoch, floor)
 	}
+}
+
+func (n *names) hasTwoReplicas(id kafkaproto.PartitionID) bool {
+	t := n.w.newest.TopicByID(id.Topic)
+	return t != nil && len(t.Partitions[id.Partition].Replicas) == 2
 }
 
 // hint checks a leader in an error response (KIP-951).
@@ -153,7 +166,7 @@ func (n *names) coordinators(from *Broker, req *kmsg.FindCoordinatorRequest, res
 	}
 
 	id := n.storedAs(kafkaproto.TopicID{}, new(coordinatorTopics[req.CoordinatorType]), 0)
-	floor := n.floor(from, id)
+	floor := n.floor(from, id, newsTime)
 	for _, c := range all {
 		if c.ErrorCode != 0 {
 			continue
@@ -191,10 +204,10 @@ func (n *names) claim(from *Broker, k leaderKey, named kafkaproto.NodeID) {
 }
 
 // floor returns the highest epoch of a committed record of which a broker must know.
-func (n *names) floor(b *Broker, id kafkaproto.PartitionID) kafkaproto.LeaderEpoch {
+func (n *names) floor(b *Broker, id kafkaproto.PartitionID, within time.Duration) kafkaproto.LeaderEpoch {
 	floor := n.w.check.truth[id][b.shown[id]-1].epoch // of its own replica
 
-	before := n.w.clock.Now().Add(-newsTime)
+	before := n.w.clock.Now().Add(-within)
 	if !n.w.hasOutage() || b.resumesAt.After(before) {
 		return floor
 	}
