@@ -33,7 +33,7 @@ func run(t *testing.T, l layout, amount tier.Run) {
 	w.live(lasts, w.round, func(faults int, longest silence) {
 		found := w.finish()
 		report(t, found)
-		queued := queue.finish()
+		queued := queue.finish(w.latestClock)
 		if !t.Failed() {
 			w.site().NoProblems()
 		}
@@ -55,6 +55,11 @@ func report(t *testing.T, found []history.Violation) {
 // live runs one round of faults after another, and then calls check with their number and the longest silence. It calls
 // check after a fatal timeout too, because a lost record matters more than the timeout.
 func (w *world) live(lasts time.Duration, round func() silence, check func(faults int, longest silence)) {
+	w.liveWhile(func(int) bool { return time.Since(w.began) < lasts }, round, check)
+}
+
+// liveWhile is live with a condition on the number of faults so far.
+func (w *world) liveWhile(more func(faults int) bool, round func() silence, check func(faults int, longest silence)) {
 	var faults int
 	var longest silence
 	defer func() {
@@ -65,7 +70,7 @@ func (w *world) live(lasts time.Duration, round func() silence, check func(fault
 	}()
 	w.serve("the start", w.load.Moment())
 	w.healed = time.Now()
-	for time.Since(w.began) < lasts && !w.t.Failed() {
+	for more(faults) && !w.t.Failed() {
 		longest = longest.orLonger(round())
 		faults++
 	}
@@ -73,6 +78,7 @@ func (w *world) live(lasts time.Duration, round func() silence, check func(fault
 
 // revive ends the fault that a failure interrupted, and starts the brokers that are down.
 func (w *world) revive() {
+	w.correctClocks()
 	if w.store != nil {
 		w.store.Heal()
 	}
@@ -103,9 +109,14 @@ const within = 15 * time.Second
 // round is one fault, and the longest time in which some partition took no writes though it could.
 func (w *world) round() silence {
 	time.Sleep(w.upTo(3*time.Second) - 100*time.Millisecond)
+	return w.roundOf(w.nextFault)
+}
+
+// roundOf is round for a given fault.
+func (w *world) roundOf(do func() fault) silence {
 	began, at := w.load.Moment(), time.Now()
 	w.watch.begin(at)
-	f := w.nextFault()
+	f := do()
 	w.say("%s", f.what)
 	var longest silence
 	if f.goesOn {

@@ -127,7 +127,11 @@ func deleteTopic(ctx context.Context, cl *kgo.Client, id kadm.TopicID) error {
 
 // until tries again and again: faults last for some seconds.
 func until(what string, try func(context.Context) error) error {
-	deadline := time.Now().Add(outcomeWithin)
+	return untilWithin(outcomeWithin, what, try)
+}
+
+func untilWithin(limit time.Duration, what string, try func(context.Context) error) error {
+	deadline := time.Now().Add(limit)
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		err := try(ctx)
@@ -136,7 +140,7 @@ func until(what string, try func(context.Context) error) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("not %s within %s: %w", what, outcomeWithin, err)
+			return fmt.Errorf("not %s within %s: %w", what, limit, err)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

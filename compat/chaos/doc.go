@@ -18,6 +18,9 @@
 // TestThree tiers all its topics to a directory, which one fault makes unavailable. It checks the history once the records
 // have left the disks, and again on a new cluster that is restored from that directory.
 //
+// TestMachineFaults gives each broker a machine: ext4 or XFS on a device that can lose power (package volume), and a wall
+// clock of its own (cluster.Clock). The tests named …Alone show on a single broker that those faults take effect.
+//
 // TestLongRun spares one broker every restart for two hours, and requires that what it holds levels off.
 //
 // A network of the kernel lies between the brokers, each in a namespace of its own; where that is not

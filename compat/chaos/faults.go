@@ -45,15 +45,22 @@ var kinds = []kind{
 	{"store", 4, (*world).storeOutage},
 }
 
+// machineKinds are the further faults of a world with machines.
+var machineKinds = []kind{
+	{"power", 16, (*world).powerLoss},
+	{"truncate", 14, (*world).truncate},
+	{"clock", 8, (*world).clockJump},
+}
+
 // only narrows the faults down, to look into one: go test ./compat/chaos -args -faults='kill|pause'.
 var only = flag.String("faults", "", "the kinds of faults there are, as a regular expression")
 
 // keep has the brokers' logs kept although the test passed.
 var keep = flag.Bool("keep", false, "keep the brokers' logs (go test -artifacts) of a test that passed, too")
 
-func pick(rng *rand.Rand) kind {
+func pick(rng *rand.Rand, from []kind) kind {
 	sum, some := 0, []kind{}
-	for _, k := range kinds {
+	for _, k := range from {
 		if regexp.MustCompile(*only).MatchString(k.name) {
 			sum += k.weight
 			some = append(some, k)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/volume"
 )
 
 // speakerVar has the test binary run as a speaker: a process at one end of a network.
@@ -23,6 +24,8 @@ func TestMain(m *testing.M) {
 		speak(address)
 		return
 	}
+	volume.ServeIfAsked()
+	enterOwnMounts()
 	os.Exit(cluster.Main(m))
 }
 

@@ -34,6 +34,8 @@ type queueLoad struct {
 	producer  sync.WaitGroup
 	stop      func()
 
+	stopProducing func()
+
 	mu       sync.Mutex
 	history  queuecheck.History
 	logStart [queuePartitions]int64
@@ -60,6 +62,7 @@ func startQueue(t *testing.T, seeds []string, seed uint64, lasts time.Duration) 
 		q.producer.Wait()
 		clients.Wait()
 	}
+	q.stopProducing = stopProducing
 	t.Cleanup(q.stop)
 	q.producer.Go(func() { q.produce(running, rand.New(rand.NewPCG(seed, 0))) })
 	clients.Go(func() { q.watchRetention(running) })
@@ -179,7 +182,8 @@ func (q *queueLoad) drained() bool {
 }
 
 // finish waits until acked retention has emptied the topic, checks the history and returns a summary.
-func (q *queueLoad) finish() string {
+// brokerTime gives the brokers' latest time at a time of the test.
+func (q *queueLoad) finish(brokerTime func(time.Time) time.Time) string {
 	t, h, began := q.t, &q.history, time.Now()
 	q.producer.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -195,6 +199,9 @@ func (q *queueLoad) finish() string {
 	}
 	if err := q.readLetters(); err != nil {
 		t.Fatalf("read the dead letters: %v", err)
+	}
+	for _, d := range h.Deliveries {
+		d.BrokerTime = brokerTime(d.Received)
 	}
 	found := queuecheck.Check(h)
 	for _, v := range found[:min(20, len(found))] {

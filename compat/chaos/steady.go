@@ -10,7 +10,7 @@ var (
 
 // nextFault draws a fault and does it. A steady broker is cut off and paused, but its process never ends.
 func (w *world) nextFault() fault {
-	k := pick(w.rng)
+	k := pick(w.rng, kinds)
 	if w.steady == 0 || slices.Contains(keepsProcesses, k.name) {
 		return k.do(w)
 	}

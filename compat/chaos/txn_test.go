@@ -12,6 +12,8 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/history"
 	"github.com/sluicelog/sluice/compat/internal/seed"
+	rig "github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/compat/internal/volume"
 	"github.com/sluicelog/sluice/compat/transactions"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
@@ -72,26 +74,34 @@ func TestTransactions(t *testing.T) {
 	})
 }
 
-// TestTransactionsAlone kills, pauses and stops the only broker.
+// TestTransactionsAlone kills, pauses and stops the only broker, cuts its power and moves its clock.
 func TestTransactionsAlone(t *testing.T) {
 	amount := tier.Of(t, 20, seed.OfCommit())
-	b := cluster.Start(t, cluster.Options{Overrides: []string{"auto.create.topics.enable=false", "log.segment.bytes=1048576",
-		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4", "group.initial.rebalance.delay.ms=0"}})
-	l := startTransactions(t, []string{b.Address()}, 1, amount.Seed)
 	rng := rand.New(rand.NewPCG(amount.Seed, 1))
+	m := newMachine(t, anyFileSystem(rng))
+	b := cluster.Start(t, m.host(cluster.Options{Overrides: []string{"auto.create.topics.enable=false", "log.segment.bytes=1048576",
+		"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4", "group.initial.rebalance.delay.ms=0",
+		"log.retention.check.interval.ms=1000"}}))
+	l := startTransactions(t, []string{b.Address()}, 1, amount.Seed)
 	upTo := func(most time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(most))) }
 	faults := 0
 	for began := time.Now(); time.Since(began) < time.Duration(amount.Amount)*time.Second; faults++ {
 		time.Sleep(upTo(2 * time.Second))
-		switch rng.IntN(5) {
-		case 0:
+		switch n := rng.IntN(8); {
+		case n == 0:
 			b.Signal(syscall.SIGSTOP)
 			time.Sleep(upTo(8 * time.Second))
 			b.Signal(syscall.SIGCONT)
-		case 1:
+		case n == 1:
 			if err := b.Stop(); err != nil {
 				t.Error(err)
 			}
+		case n == 2 && m.clock != nil:
+			rig.Must(t, m.clock.Set(anyJump(rng)))
+			time.Sleep(time.Second + upTo(4*time.Second))
+			rig.Must(t, m.clock.Set(0))
+		case n < 6 && m.volume != nil:
+			rig.Must(t, cutPower(map[*cluster.Broker]*volume.Volume{b: m.volume}, anyLoss(rng)))
 		default:
 			b.Kill()
 		}

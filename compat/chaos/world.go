@@ -43,6 +43,9 @@ type world struct {
 	healed  time.Time // when the last fault was over
 	watch   watch
 
+	machines    map[int]*machine // by place; nil unless the layout asks for them
+	wrongClocks []wrongClock
+
 	controllers int        // how many of the first places have dedicated controllers
 	store       *rig.Store // nil without object storage
 
@@ -68,6 +71,7 @@ func newWorld(t *testing.T, n int, seed uint64, load history.Options) *world {
 type layout struct {
 	controllers, brokers int
 	tiered               bool // all topics are in object storage
+	machines             bool // each broker has a disk that can lose power, and a clock of its own
 
 	steady     int // as in world
 	steadyHTTP string
@@ -82,6 +86,9 @@ func newWorldWith(t *testing.T, l layout, seed uint64, load history.Options) *wo
 		reached: make([]atomic.Pointer[cluster.Broker], n+2), numbers: make([]int32, n+2), dirs: make([]string, n+2),
 		steady: l.steady, steadyHTTP: l.steadyHTTP, settings: l.settings,
 		disks: true, secret: filepath.Join(t.TempDir(), "secret")}
+	if l.machines {
+		w.machines = map[int]*machine{}
+	}
 	if l.tiered {
 		w.store = rig.NewStore(t)
 	}
@@ -141,7 +148,7 @@ func (w *world) put(i int) {
 
 // newBroker makes the broker of a place, with the number that it has now.
 func (w *world) newBroker(i int) *cluster.Broker {
-	if w.dirs[i] == "" {
+	if w.machines == nil && w.dirs[i] == "" {
 		w.dirs[i] = w.t.TempDir()
 		data := filepath.Join(w.dirs[i], "data")
 		if err := os.Mkdir(data, 0o755); err != nil {
@@ -153,7 +160,7 @@ func (w *world) newBroker(i int) *cluster.Broker {
 		}
 	}
 	s := w.net.site(i)
-	return cluster.New(w.t, w.withRole(i, cluster.Options{Dir: w.dirs[i], Within: s.within, Address: s.client, Reach: s.toClient,
+	return cluster.New(w.t, w.withRole(i, w.onMachine(i, cluster.Options{Dir: w.dirs[i], Within: s.within, Address: s.client, Reach: s.toClient,
 		Args: []string{"--verbose"}, ReadyWithin: time.Minute, Overrides: append([]string{
 			fmt.Sprint("node.id=", w.numbers[i]),
 			"sluice.peer.secret.file=" + w.secret, "sluice.http.listeners=", "auto.create.topics.enable=false",
@@ -164,7 +171,7 @@ func (w *world) newBroker(i int) *cluster.Broker {
 			"group.share.min.record.lock.duration.ms=3000", "group.share.record.lock.duration.ms=3000",
 			"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500",
 			"group.share.min.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
-		}, slices.Concat(w.tieringSettings(), w.extraSettings(i))...)}))
+		}, slices.Concat(w.tieringSettings(), w.extraSettings(i))...)})))
 }
 
 // topics makes the topic that lives through the whole run.

@@ -34,6 +34,8 @@ var proofs = []proof{
 	{"kill -9 under load", "./compat/crash", "TestKillUnderLoad", 60, 4},
 	{"chaos, three brokers", "./compat/chaos", "TestThree", 1200, 3},
 	{"chaos, five brokers", "./compat/chaos", "TestFive", 1200, 2},
+	{"chaos, power losses, truncated files and clock jumps", "./compat/chaos", "TestMachineFaults", 150, 2},
+	{"truncated files, one broker", "./compat/chaos", "TestTruncatedFilesAlone", 100, 1},
 	{"a broker that is never restarted", "./compat/chaos", "TestLongRun", 7200, 1},
 	{"transactions, three brokers", "./compat/chaos", "TestTransactions", 1200, 2},
 	{"chaos, Java clients", "./compat/chaos", "TestJava", 1200, 2},
