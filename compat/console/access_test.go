@@ -65,7 +65,7 @@ func TestPermissionsAndSessionsInBubble(t *testing.T) {
 		reader.await("/topics/payroll/partitions", "High watermark")
 		reader.await("/topics/payroll", "Access denied").lacks("in-payroll")
 		reader.get("/topics/payroll/lookup?key=k").want(403)
-		admin.get("/security/acls?q=public").follow("Delete").submit().want(200, "Deleted the ACL")
+		admin.get("/security/acls?q=public").follow("Delete").want(200, `This denies "User:reader"`, `Read on Topic "public"`).submit().want(200, "Deleted the ACL")
 		reader.await("/topics/public", "Access denied")
 
 		admin.post("/security/acls/create", "principal=reader", "role=custom", "operation=All", "type=Topic", "resource=pub", "prefixed=on").submit().want(200)
@@ -74,7 +74,7 @@ func TestPermissionsAndSessionsInBubble(t *testing.T) {
 		admin.await("/security/authors", "view pub-all of topic public", "User:reader", "Running")
 		admin.get("/security/acls?q=pub").follow("Delete").want(200, "This stops view pub-all")
 
-		admin.post("/security/block", "name=reader").want(200, "View pub-all").submit().want(200, "Blocked user reader")
+		admin.post("/security/block", "name=reader").want(200, "View pub-all", `This denies "User:reader"`).submit().want(200, "Blocked user reader")
 		reader.await("/topics/public", "is blocked").want(403)
 		admin.await("/security/blocked", "reader").follow("Unblock").submit().want(200, "Unblocked user reader")
 		reader.await("/topics/public", "in-public")

@@ -38,12 +38,19 @@ It needs an authorizer. See "sluice docs security/revocation".`,
 				for _, warning := range user.Warnings {
 					e.warn("%s", warning)
 				}
+
+				// A block is reversible, so it needs a confirmation only if it stops something that others may use.
+				previews := dryRun || (!yes && len(user.Stops) > 0)
+				if previews { // These denials are the purpose, so they are no warnings.
+					d := access.WouldDeny(ctx, c.service(), []acl.Binding{user.Binding()}, nil)
+					for _, line := range slices.Concat(d.Warnings, d.Notes) {
+						e.say("%s", line)
+					}
+				}
 				for _, work := range user.Stops {
 					e.warn("this stops %s", work)
 				}
-				// A block is reversible, so it needs a confirmation only if it stops something that others may use.
-				if dryRun || !yes && len(user.Stops) > 0 {
-					e.warnOfDenials(access.WouldDeny(ctx, c.service(), []acl.Binding{user.Binding()}, nil))
+				if previews {
 					if ok, err := e.confirmWith("", "block user", []string{quoteText(user.Name)}, yes, dryRun); !ok {
 						return err
 					}

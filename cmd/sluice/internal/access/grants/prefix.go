@@ -92,9 +92,12 @@ func (n names) under(kind acl.ResourceType, prefix string) []*uses.Row {
 	return rows[from:to]
 }
 
-// coversDenial reports whether a prefix has a name of another kind that the user was denied.
-func (n names) coversDenial(b acl.Binding) bool {
-	return slices.ContainsFunc(n.under(b.Type, b.Name), func(row *uses.Row) bool {
-		return row.Denied && row.Principal.String() == b.Principal && n.stem(row) != b.Name
-	})
+// denialUnder returns the first selected attempt under a prefix that its user was denied, or nil.
+func (n names) denialUnder(b acl.Binding, selected func(*uses.Row) bool) *uses.Row {
+	for _, row := range n.under(b.Type, b.Name) {
+		if row.Denied && row.Principal.String() == b.Principal && selected(row) {
+			return row
+		}
+	}
+	return nil
 }

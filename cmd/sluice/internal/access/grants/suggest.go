@@ -70,7 +70,7 @@ type suggester struct {
 	needs       map[acl.Binding][]*uses.Row
 	allows      []acl.Binding        // of current
 	hostLimited map[string]bool      // by principal
-	denials     map[acl.Binding]bool // caches coversDenial
+	denials     map[acl.Binding]bool // true if the prefix has a denied name of another kind
 }
 
 // Suggest returns the ACLs that the rows need once allow.everyone.if.no.acl.found and the ACLs of OpensToAll are gone.
@@ -172,7 +172,7 @@ func (s *suggester) bindingFor(row *uses.Row) acl.Binding {
 	}
 
 	if _, known := s.denials[b]; !known {
-		s.denials[b] = s.coversDenial(b)
+		s.denials[b] = s.denialUnder(b, func(other *uses.Row) bool { return s.stem(other) != b.Name }) != nil
 	}
 	if s.denials[b] {
 		return literal(row)
@@ -213,6 +213,9 @@ func (s *suggester) review(b acl.Binding) (reasons []string) {
 		reasons = append(reasons, fmt.Sprintf("A prefix for generated names, such as %.200q.", first.Resource.Name))
 		if others := s.othersUnder(b); len(others) > 0 {
 			reasons = append(reasons, "It also covers names that others use: "+wording.SomeOf(others)+".")
+		}
+		if row := s.denialUnder(b, func(*uses.Row) bool { return true }); row != nil {
+			reasons = append(reasons, fmt.Sprintf("The user was denied %.200q, a name of the same kind.", row.Resource.Name))
 		}
 	case s.stem(rows[0]) != "":
 		reasons = append(reasons, "The name looks generated, but its prefix would cover an attempt that was denied.")

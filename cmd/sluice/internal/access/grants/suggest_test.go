@@ -123,6 +123,10 @@ func TestSuggest(t *testing.T) {
 			rows: []uses.Row{did("a", acl.Read, group("app-"+uuid)), did("a", acl.Read, group("app-pay"), denied)},
 			want: "a Read Group:app-" + uuid + "?; 1 " + string(Attempted),
 		},
+		"a denied name of the same kind": {
+			rows: []uses.Row{did("a", acl.Read, group("app-"+uuid)), did("a", acl.Read, group("app-1234567"), denied)},
+			want: "a Read Group:app-...??",
+		},
 		"revoked, or for another host": {
 			rows:   []uses.Row{did("a", acl.Read, topic("t")), did("b", acl.Read, topic("t"))},
 			stored: []acl.Binding{elsewhere},
