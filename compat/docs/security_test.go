@@ -85,6 +85,10 @@ func runChecklist(t *testing.T, dir string) {
 	for _, c := range checklist(t) {
 		await(c)
 	}
+
+	const temporary = " --override sluice.data.ephemeral=true" // as the directories of this test are
+	await(check{command: "sluice config lint server-1.properties" + temporary, wanted: []string{" 0 warnings"}})
+	await(check{command: "sluice cluster health", wanted: []string{"healthy"}, unwanted: "open: "})
 }
 
 // TestChecklistFails runs the checklist on a broker that is not fit for production.
