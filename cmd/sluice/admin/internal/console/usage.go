@@ -42,7 +42,7 @@ func historyBlocks(r *request, q uses.Query) []block {
 
 func openListeners(all []cluster.OpenListener) []block {
 	t := newTable("Open listeners", "Listener", "Needs", "Latest clients")
-	t.Actions = []link{to("All their clients", "/clients?open=on"), to("How to secure them", "/docs/security/setup")}
+	t.Actions = []link{to("All their clients", "/clients?open=on")}
 	for _, l := range all {
 		t.add(long(l.Name).noting(l.Place()), text(l.Lacks()), long(l.Latest()))
 	}
