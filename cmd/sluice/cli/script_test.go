@@ -139,6 +139,7 @@ var changing = []struct {
 	// A client may need several attempts to join, and gives another reason for each.
 	{regexp.MustCompile(`(?m)^REBALANCE .*\n(\w+ ago .*\n)+(  to do: .*\n)*`), "REBALANCES\n"},
 	{regexp.MustCompile(`("rebalances": )\[[^\]]*\]`), "${1}REBALANCES"},
+	{regexp.MustCompile(`(wrote|covers the last) \d+ s`), "${1} N s"},
 	// Leaders report their rates every few seconds.
 	{regexp.MustCompile(`("traffic": )\[[^\]]*\]`), "${1}TRAFFIC"},
 }

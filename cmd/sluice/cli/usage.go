@@ -69,6 +69,7 @@ func (e *env) topicClientsCommand() *cobra.Command {
 		Use:   "clients TOPIC",
 		Short: "Show who has written and read a topic and its views in the last 35 days",
 		Example: `  sluice topic clients orders
+  sluice topic clients orders -o wide            # include the listener and the first request
   sluice topic clients orders -o json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: e.completeTopics,
@@ -99,6 +100,7 @@ func (e *env) topicUnusedCommand() *cobra.Command {
 		Long: `A topic is "unused" only if every broker has recorded the whole period, and otherwise "unknown".
 -o name prints only the unused ones.`,
 		Example: `  sluice topic unused
+  sluice topic unused -o name
   sluice topic unused --for 7d -o json`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
