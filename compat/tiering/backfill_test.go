@@ -2,9 +2,12 @@ package tiering
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 )
@@ -45,5 +48,46 @@ func TestBackfillStaysForTheRetention(t *testing.T) {
 		// A small log is copied entry by entry, which the new replica dates by their arrival.
 		time.Sleep(time.Until(moved.Add(retention + 5*time.Second)))
 		r.Expect(0, "^$", "consume -o start -e -q moved")
+	})
+}
+
+// Retention keeps a backfill, but an erased value in it must go by its deadline, while the backfill continues.
+func TestErasureDeadlineBesideABackfill(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const lag, deleteDelay, slack = 10 * time.Second, 2 * time.Second, 8 * time.Second
+		r := start(t, 3, "log.cleaner.backoff.ms=500")
+		settings := fmt.Sprintf(" -p 1 -c cleanup.policy=compact,delete -c max.compaction.lag.ms=%s -c file.delete.delay.ms=%s", lag, deleteDelay)
+		r.Sluice("topic create local" + settings)
+		r.Sluice("topic create tiered -c remote.storage.enable=true" + settings)
+		r.Healthy()
+
+		topics := []string{"local", "tiered"}
+		producer := r.Connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		backfill := func(key, value string) {
+			for _, topic := range topics {
+				record := &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value), Timestamp: time.Now().AddDate(0, -1, 0)}
+				r.Must(producer.ProduceSync(t.Context(), record).FirstErr())
+			}
+		}
+		backfill("ada", "secret")
+		backfill("bob", "stays")
+		r.Poll("the upload", func() bool {
+			return slices.ContainsFunc(r.filesWith("secret"), func(name string) bool { return strings.HasPrefix(name, r.dir) })
+		})
+
+		for _, topic := range topics {
+			r.Sluice("topic erase " + topic + " ada --yes")
+		}
+		for deadline := time.Now().Add(lag + deleteDelay + slack); time.Now().Before(deadline); time.Sleep(time.Second) {
+			backfill("carol", "later")
+		}
+
+		for _, topic := range topics {
+			r.Expect(0, "no value", "topic erase "+topic+" ada --check")
+			r.Expect(0, "stays", "get "+topic+" bob")
+		}
+		if left := r.filesWith("secret"); len(left) > 0 {
+			t.Errorf("the value is still in %v", left)
+		}
 	})
 }
