@@ -2,6 +2,8 @@ package cli
 
 import (
 	"cmp"
+	"context"
+	"net"
 	"slices"
 	"strings"
 
@@ -67,12 +69,43 @@ func (e *env) withMirrorSettings(action mirrors.Action, cmd *cobra.Command) *cob
 		return err
 	}
 	return e.onMirror(cmd, func(c *client, name string) error {
+		if err := e.checkSourceSecrets(c, req.Source); err != nil {
+			return err
+		}
+
 		req.Name = name
 		status, err := e.mirrorRequest(c, req)
 		if err == nil {
 			e.say("mirror %s is %s with %s", name, status.State, count(int64(status.PartitionCount), "partition"))
 			status.Gaps = slices.DeleteFunc(status.Gaps, func(g mirrors.Gap) bool { return g.Waiting })
 			writeMirrorNotes(e.stderr, status)
+		}
+		return err
+	})
+}
+
+// checkSourceSecrets keeps the source's credentials off a network without TLS, unless the user has named that protocol.
+func (e *env) checkSourceSecrets(c *client, source *mirrors.Source) error {
+	hasKey := source != nil && source.TLS != nil && source.TLS.Key != ""
+	hasLogin := source != nil && source.SASL != nil
+	if (!hasKey && !hasLogin) || c.dialer.tls != nil {
+		return nil
+	}
+	props, err := e.clientProperties()
+	if err != nil || props.get("security.protocol", "") != "" {
+		return err
+	}
+
+	return e.timed(func(ctx context.Context) error {
+		cluster, err := c.adm.BrokerMetadata(ctx) // All brokers store the credentials.
+		addrs := slices.Clone(c.dialer.seeds)
+		for _, b := range cluster.Brokers {
+			addrs = append(addrs, net.JoinHostPort(b.Host, "0"))
+		}
+
+		if err == nil && slices.ContainsFunc(addrs, func(addr string) bool { return !config.Local(addr) }) {
+			return usagef("the connection to this cluster does not use TLS, so the credentials in --source-config are not sent; " +
+				"use a TLS listener, or to send them in clear text, add: -X security.protocol=PLAINTEXT")
 		}
 		return err
 	})
