@@ -4,7 +4,7 @@ package config
 var shareKeys = []Key{
 	{
 		Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Bool, Default: "false", Update: Anywhere,
-		Doc: "Whether the broker creates a missing dead-letter topic, with unlimited retention.",
+		Doc: "Whether the broker creates a missing dead-letter topic. It has no time limit unless log.retention.ms, .minutes or .hours is set.",
 	},
 	{
 		Name: "errors.deadletterqueue.topic.name.prefix", Type: String, Default: "dlq.", Update: Anywhere,

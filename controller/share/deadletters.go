@@ -212,11 +212,14 @@ func (p *partition) letterTopic(name string) (*meta.Topic, error) {
 	}
 }
 
-// createLetterTopic lifts the default retention, because a dead letter can be the only copy of its record.
+// createLetterTopic lifts the built-in retention, because a dead letter can be the only copy of its record.
+// A retention that the operator has set for the brokers applies, as to any other topic.
 func (p *partition) createLetterTopic(name string) {
-	topic := meta.NewTopic{Name: name, Partitions: -1, Replication: -1, Config: []meta.ConfigValue{
-		{Name: enableKey, Value: new("true")}, {Name: "retention.ms", Value: new("-1")}, {Name: "retention.bytes", Value: new("-1")},
-	}}
+	topic := meta.NewTopic{Name: name, Partitions: -1, Replication: -1, Config: []meta.ConfigValue{{Name: enableKey, Value: new("true")}}}
+	if age := p.s.o.Config.Layers().DescribeTopicKeys(nil, []string{"retention.ms"})[0]; age.Source == config.SourceDefault {
+		topic.Config = append(topic.Config, meta.ConfigValue{Name: age.Name, Value: new("-1")})
+	}
+
 	p.s.o.Submit(meta.CreateTopics{Topics: []meta.NewTopic{topic}}, func(result meta.Result, err error) {
 		switch created, ok := result.(meta.CreateTopicsResult); {
 		case !ok || err != nil:

@@ -3,6 +3,7 @@ package assembly
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -72,17 +73,24 @@ func TestFailedJobsAreKeptUntilTheOperatorChooses(t *testing.T) {
 	}
 }
 
-// The dead letter is the only copy of a job that acked retention has deleted.
+// The dead letter is the only copy of a job that acked retention has deleted. Only an explicit setting expires it.
 func TestAutomaticDeadLetterTopicKeepsItsLetters(t *testing.T) {
-	runQueue(t, func(q *queue) {
-		q.set(meta.ResourceBroker, "", "errors.deadletterqueue.auto.create.topics.enable=true", "log.retention.ms=60000", "log.retention.bytes=1")
-		q.retainUntilAcked()
-		q.failTwoJobs()
-		q.settlesAt(3)
-		if start := q.Engine.Get("dlq.jobs", 0).LogStart(); start != 0 {
-			q.Errorf("the dead letters before offset %d are deleted", start)
-		}
-	}, withCopies...)
+	for explicit, want := range map[string]kafkaproto.Offset{"": 0, "log.retention.ms=60000": 2} {
+		runQueue(t, func(q *queue) {
+			q.set(meta.ResourceBroker, "", strings.Fields("errors.deadletterqueue.auto.create.topics.enable=true "+explicit)...)
+			q.retainUntilAcked()
+			q.failTwoJobs()
+			q.settlesAt(3)
+
+			topic := q.Controller.Image().Topic("dlq.jobs")
+			if explicit == "" && topic.Config["retention.ms"] != "-1" {
+				q.Errorf("the dead letters expire: the topic has the settings %v", topic.Config)
+			}
+			if start := q.Engine.Get("dlq.jobs", 0).LogStart(); start != want {
+				q.Errorf("with %q, the dead letters start at offset %d, want %d", explicit, start, want)
+			}
+		}, withCopies...)
+	}
 }
 
 // Explicit settings, and groups that acked retention does not wait for, archive a failed job at once.
