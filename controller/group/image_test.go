@@ -1,13 +1,18 @@
 package group
 
 import (
+	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 func TestConfigOfDefaults(t *testing.T) {
@@ -97,5 +102,49 @@ func TestImageChanged(t *testing.T) {
 	w.svc.ImageChanged(img, next)
 	if got := left(); len(got) != 1 || got[0] != "u" {
 		t.Fatalf("left: %v", got)
+	}
+}
+
+// The finalization stores the partition count at once, and does not wait for a check for expired offsets.
+func TestFinalizationCountsEarlierCommits(t *testing.T) {
+	r := &growingRig{shardRig: newShardRig(t, feature.Level12, nil)}
+	w := newWorld()
+	w.svc.Close()
+	w.addTopic(OffsetsTopic, 1)
+	w.topics["t"] = imageTopic{r.image.Topic("t").ID, 4}
+	start := func() *Service {
+		return New(Options{
+			Clock: w.clock, Logger: slog.New(slog.DiscardHandler), Config: w.cfg, Image: r.options.Image,
+			Topics: func() Topics { return w.topics },
+			Open:   func(p int32) (coord.Log, error) { return w.log(p), nil },
+		})
+	}
+
+	svc := start()
+	commit := kmsg.NewPtrOffsetCommitRequest()
+	commit.Version, commit.Group = 8, "g"
+	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}}}
+	svc.OffsetCommit(nil, commit, func(*kmsg.OffsetCommitResponse) {})
+	svc.Join(Client{ID: "c"}, validJoin("g"), func() {}, func(*kmsg.JoinGroupResponse) {})
+
+	before := r.image
+	r.execute(meta.UpdateFeatures{Updates: []meta.FeatureUpdate{{Name: feature.Name, Level: int16(feature.Level13), Type: meta.FeatureUpgrade}}})
+	svc.ImageChanged(before, r.image)
+	svc.Close()
+
+	r.grow(5)
+	w.topics["t"] = imageTopic{r.image.Topic("t").ID, 5}
+	svc = start()
+	defer svc.Close()
+
+	var got []kafkaproto.Offset
+	svc.rt.Submit(0, &fetchInput{group: "g", topics: r.topic(0, 3, 4), epoch: -1}, func(out any, err error) {
+		r.must(err)
+		for _, p := range out.([]fetchedTopic)[0].partitions {
+			got = append(got, p.offset)
+		}
+	})
+	if want := []kafkaproto.Offset{5, -1, 0}; !slices.Equal(got, want) {
+		t.Errorf("offsets %v, want %v", got, want)
 	}
 }
