@@ -63,7 +63,7 @@ var summaries = [...]string{
 		"topic defaults in the registrations of nodes",
 	Level13: "no clear text between nodes that serve TLS; three replicas for topics that were created before the third broker joined; " +
 		"partition counts in committed offsets; write times in snapshots; the order of a new producer's first batches; " +
-		"the names of a Kerberos account in delegation tokens and the authors of jobs",
+		"the names of a Kerberos account in delegation tokens and the authors of jobs; markers of backfills and of dropped replicas",
 }
 
 // Newest returns the highest level that this release supports.
