@@ -52,7 +52,7 @@ func (e *Engine) HandOver(keep func(*Partition) bool) int {
 	return n
 }
 
-// beginDeparture follows a transfer for a shutdown. The metadata log stays open, because the shutdown itself writes to it.
+// beginDeparture follows a transfer during a shutdown. The metadata log stays open, because the shutdown itself writes to it.
 func (r *replicated) beginDeparture() {
 	stopping := r.e.admitter.stopping.Load()
 	r.departure.begun.Store(stopping)

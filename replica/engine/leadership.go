@@ -111,10 +111,15 @@ func (r *replicated) useTurn() bool {
 		return true
 	}
 
-	d := leadership.Decide(r.facts(nil))
+	facts := r.facts(nil)
+	d := leadership.Decide(facts)
 	r.departure.wanted.Store(false)
 	r.tenure.trailed = false
 	r.carryOut(d)
+
+	if facts.Stopping && d.Successor != 0 {
+		r.beginDeparture()
+	}
 	return d.Successor != 0
 }
 
@@ -132,8 +137,6 @@ func (r *replicated) carryOut(d leadership.Decision) {
 	r.report(d)
 
 	switch d.Reason {
-	case leadership.Shutdown:
-		r.beginDeparture()
 	case leadership.DiskSlow:
 		r.setLeftSlowDisk(true)
 		fallthrough

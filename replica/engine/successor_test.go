@@ -174,6 +174,24 @@ func TestSlowLeaderStaysUnlessItTrailsTheCommit(t *testing.T) {
 	})
 }
 
+// A transfer would wait for the entry that the leader cannot write.
+func TestBlockedLeaderYieldsDuringAShutdown(t *testing.T) {
+	withSuccession(t, func(s *succession) {
+		s.hearFollowers()
+		s.brokers[0].fs.(*vfs.ErrFS).SetBudget(0)
+		s.write()
+
+		s.e.PrepareStop()
+		for range 500 {
+			s.e.HandOver(func(*Partition) bool { return false })
+			time.Sleep(10 * time.Millisecond)
+		}
+		if got := s.chosen.Load(); got != 2 {
+			t.Errorf("broker %d was told to lead, want 2", got)
+		}
+	})
+}
+
 func TestLeaderStaysWithoutACause(t *testing.T) {
 	withSuccession(t, func(s *succession) {
 		s.write()

@@ -13,9 +13,9 @@ const (
 	Offline      Reason = "offline"
 	Election     Reason = "election"
 	FailedLink   Reason = "failed_link"
-	Shutdown     Reason = "shutdown"
 	Starved      Reason = "starved"
 	WriteBlocked Reason = "write_blocked"
+	Shutdown     Reason = "shutdown"
 	DiskFull     Reason = "disk_full"
 	DiskSlow     Reason = "disk_slow"
 	Reassignment Reason = "reassignment"
@@ -55,9 +55,6 @@ var rules = []rule{
 	// The controller reaches a broker only through another.
 	{reason: FailedLink, action: Transfer, successor: requested,
 		applies: func(f *Facts) bool { return f.Request == FailedLink }},
-	// The broker is in controlled shutdown.
-	{reason: Shutdown, action: Transfer, successor: best,
-		applies: func(f *Facts) bool { return f.Stopping }},
 	// No majority has space for the uncommitted records. A leader with a shorter log discards them.
 	{reason: Starved, action: Resign,
 		applies: func(f *Facts) bool { return f.Starved },
@@ -65,6 +62,9 @@ var rules = []rule{
 	// The leader has entries that it cannot write, and that a transfer would wait for.
 	{reason: WriteBlocked, action: Yield, successor: bestWithSpace,
 		applies: func(f *Facts) bool { return f.Blocked && !f.DiskRetryPending }},
+	// The broker is in controlled shutdown. Its transfer could not complete in the two cases above.
+	{reason: Shutdown, action: Transfer, successor: best,
+		applies: func(f *Facts) bool { return f.Stopping }},
 	// Clients would be rejected here, although the partition can continue. A new leader that starves waits to resign
 	// instead, because it would pass on entries that cannot commit, possibly to a leader that has just resigned.
 	{reason: DiskFull, action: Transfer, successor: bestWithSpace,

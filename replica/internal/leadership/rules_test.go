@@ -40,8 +40,8 @@ func TestMostUrgentReasonDecides(t *testing.T) {
 	}
 
 	for _, want := range slices.Backward([]Decision{
-		{Yield, Offline, 2}, {Transfer, Election, 2}, {Transfer, FailedLink, 2}, {Transfer, Shutdown, 2}, {Resign, Starved, 0},
-		{Yield, WriteBlocked, 2}, {Transfer, DiskFull, 2}, {Transfer, DiskSlow, 2}, {Transfer, Reassignment, 2}, {Transfer, Preferred, 2},
+		{Yield, Offline, 2}, {Transfer, Election, 2}, {Transfer, FailedLink, 2}, {Resign, Starved, 0}, {Yield, WriteBlocked, 2},
+		{Transfer, Shutdown, 2}, {Transfer, DiskFull, 2}, {Transfer, DiskSlow, 2}, {Transfer, Reassignment, 2}, {Transfer, Preferred, 2},
 	}) {
 		causes[want.Reason](f)
 		if got := Decide(f); got != want {
