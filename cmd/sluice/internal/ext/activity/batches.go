@@ -12,11 +12,13 @@ const (
 
 // BatchWatch recognizes a producer whose rate is set by its batch.size: nearly all its batches are as large as the largest, and
 // it keeps sending as many requests as it may. It follows one connection, and is pure.
+// A producer with a wider window, such as librdkafka's, does not count: linger.ms gives its batches one size at a steady rate.
 type BatchWatch struct {
 	limit int // the largest batch of the previous sample
 
 	batches, largest int
 	full, lastInLine int
+	beyondWindow     int
 	bytes            int64
 }
 
@@ -35,6 +37,9 @@ func (w *BatchWatch) Note(size, records, pending int) int64 {
 	if pending >= fullWindow {
 		w.lastInLine++
 	}
+	if pending > fullWindow {
+		w.beyondWindow++
+	}
 	if w.batches < watchedBatches {
 		return 0
 	}
@@ -48,7 +53,9 @@ func (w *BatchWatch) Note(size, records, pending int) int64 {
 }
 
 // isHeldBack allows for a producer that gets all five responses at once, so that only its fifth request fills the window.
+// A request can also arrive before the broker has counted the response that allowed it.
 func (w *BatchWatch) isHeldBack() bool {
 	small := w.limit >= minSmallBatch && w.largest <= maxSmallBatch
-	return small && 4*w.full >= 3*w.batches && 8*w.lastInLine >= w.batches
+	atWindow := 8*w.lastInLine >= w.batches && 4*w.beyondWindow < 3*w.lastInLine
+	return small && atWindow && 4*w.full >= 3*w.batches
 }
