@@ -45,6 +45,7 @@ type cluster struct {
 	inviter     *task.Group
 	membership  quorum.Membership
 	ended       endedPeers
+	acceptors   acceptors
 	addresses   addressFile
 	member      atomic.Pointer[member.Member]
 	controller  atomic.Pointer[quorum.Controller]
@@ -181,6 +182,7 @@ func (p peers) Stream(ctx context.Context, from kafkaproto.NodeID, method uint16
 
 func (p peers) PeerUp(id kafkaproto.NodeID, incarnation uint64) {
 	p.c.ended.connected(id)
+	p.c.acceptors.add(id)
 	if m := p.c.member.Load(); m != nil {
 		m.PeerUp(id, incarnation)
 	}
@@ -190,7 +192,7 @@ func (p peers) PeerDown(id kafkaproto.NodeID, err error) {
 	if m := p.c.member.Load(); m != nil {
 		p.c.ended.failed(id, err, m.Up(id))
 		m.PeerDown(id, err)
-		if errors.Is(err, transport.ErrTwin) && p.c.isCutOff(m) {
+		if p.c.acceptors.hasSwitched(id, err) && p.c.isCutOff(m) {
 			p.c.stopReplaced()
 		}
 	}
