@@ -99,9 +99,8 @@ func TestClockMovesOnlyItsBroker(t *testing.T) {
 // or else exit or list a problem. `sluice recover` must then list every record that is lost, or a file that identifies
 // the directory is restored. The amount is a number of files.
 func TestTruncatedFilesAlone(t *testing.T) {
-	// The topic has no groups or transactions. A single broker can take a truncated journal for a torn one, and then sets
-	// acknowledged records aside as a torn tail.
-	kinds := slices.DeleteFunc(slices.Clone(fileKinds), func(k fileKind) bool { return k.name == "internal" || k.name == "journal" })
+	// The topic has no groups or transactions.
+	kinds := slices.DeleteFunc(slices.Clone(fileKinds), func(k fileKind) bool { return k.name == "internal" })
 	amount := tier.Of(t, uint64(len(kinds)), seed.OfCommit())
 	t.Run("files", func(t *testing.T) {
 		for n := range amount.Seeds() {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"path"
 
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/segment"
@@ -51,6 +52,31 @@ func (s *Store) JournalLossPending() bool {
 // ClearJournalLoss durably records that the effects of a lost journal have been dealt with.
 func (s *Store) ClearJournalLoss() error {
 	return errors.Join(removeIfThere(s.fs, path.Join(s.o.Dir, journalLossFile)), s.fs.SyncDir(s.o.Dir))
+}
+
+// errJournalTruncated is the evidence that the journal has lost synced records. Its own file cannot show that.
+var errJournalTruncated = errors.New("the journal ends before that term")
+
+// isAheadOfJournal reports whether a log with one replica has a batch of a term that the journal does not know. No crash
+// leaves one, because such a log syncs its term before the first append (R1). Before the recovery point, the batch is at fault.
+func (r *logRecovery) isAheadOfJournal(h batch.Header) bool {
+	return !replicated(r.g.Conf.State) && h.BaseOffset >= r.g.Synced.Offset && int64(h.LeaderEpoch) > int64(r.g.LastTerm())
+}
+
+// recoverLog recovers one log. If the journal has lost its end, the log is recovered as after the loss of the whole journal,
+// because its acknowledged records would otherwise count as a torn tail.
+func (s *Store) recoverLog(d logDir, o *opening) (*logRecovery, error) {
+	r := &logRecovery{l: newLog(s, d.id, d.tp), o: o, g: o.state.Groups[d.id]}
+	err := r.run()
+	if !errors.Is(err, errJournalTruncated) {
+		return r, err
+	}
+
+	s.log.Error("the journal lacks its end; the partition's leader epochs are rebuilt from its log; check the disk",
+		"partition", d.tp.String(), "error", err)
+	lost := opening{state: o.state, lost: true, raiseTerms: true, sameBoot: o.sameBoot}
+	r = &logRecovery{l: newLog(s, d.id, d.tp), o: &lost, g: o.state.Groups[d.id], changed: r.changed}
+	return r, r.run()
 }
 
 // termAfterLoss returns the term from which a log continues without its journal (S15). known is the highest one in its

@@ -268,9 +268,8 @@ func (s *Store) recoverLogs(dirs []logDir, o *opening) (recs []journal.Record, c
 	}
 	s.inParallel(len(dirs), func(i int) {
 		d := dirs[i]
-		l := newLog(s, d.id, d.tp)
-		r := &logRecovery{l: l, o: o, g: o.state.Groups[d.id]}
-		failed := r.run()
+		r, failed := s.recoverLog(d, o)
+		l := r.l
 		// Read the id for the first who asks: at a start that is one goroutine for all logs, and would wait for the disk
 		// ten thousand times.
 		if id, err := readReplica(l.store.fs, l.dir, l.tp.String()); err == nil {

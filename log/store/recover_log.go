@@ -227,7 +227,8 @@ func (r *logRecovery) recoverSegment(i int) (stop bool, err error) {
 		return false, err
 	}
 	base := r.baseIndex(seg.BaseOffset())
-	known := seg.Ready() && (whole || r.o.clean) && (base == 0 || seg.Size() == 0 ||
+	closed := r.o.clean && seg.Ready() && seg.NextOffset() <= r.g.Synced.Offset // or else the journal lacks a later start
+	known := seg.Ready() && (whole || closed) && (base == 0 || seg.Size() == 0 ||
 		seg.BaseIndex() == base)
 	if !known {
 		if r.o.sameBoot && !whole && !r.o.clean {
@@ -345,6 +346,8 @@ func (r *logRecovery) check(seg *segment.Segment) func(h batch.Header, pos int64
 		case !mayHaveGaps && !dense:
 			return kafkaproto.Corruptf("batch at %d has offset %d, expected %d", pos, h.BaseOffset,
 				next)
+		case !old && r.isAheadOfJournal(h) && !r.l.store.o.knobs.off.epoch:
+			return kafkaproto.Corruptf("batch at %d has leader epoch %d: %w", pos, h.LeaderEpoch, errJournalTruncated)
 		case !old && h.LeaderEpoch != epoch && !r.l.store.o.knobs.off.epoch:
 			return kafkaproto.Corruptf("batch at %d has leader epoch %d, expected %d", pos,
 				h.LeaderEpoch, epoch)
@@ -363,6 +366,9 @@ func (r *logRecovery) check(seg *segment.Segment) func(h batch.Header, pos int64
 // cut cuts the torn tail of segment i, which lies above the mark, and drops all segments behind. It
 // is kept in side files (ruling 4).
 func (r *logRecovery) cut(i int, rec segment.Recovered) error {
+	if errors.Is(rec.Cause, errJournalTruncated) {
+		return rec.Cause
+	}
 	if r.o.lost {
 		if err := r.refuseLostCut(i, rec); err != nil {
 			return err
