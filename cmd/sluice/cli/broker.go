@@ -160,12 +160,22 @@ func (e *env) serve(b broker) error {
 			b.log.Info("received SIGHUP; reloading any certificates; other changes of the configuration need a restart")
 			n.ReloadTLS()
 		case err = <-failed:
-			err = fmt.Errorf("stopping after a fatal error (data directory %s): %w", b.dir, err)
+			err = fatalError(b.dir, err)
 		case <-e.ctx.Done():
 		}
 	}
 	e.notify("STOPPING=1")
 	return errors.Join(err, b.stop(n))
+}
+
+// fatalError gives a replaced process the status after which systemd does not restart it. It could otherwise take its id
+// back while the successor restarts.
+func fatalError(dir string, cause error) error {
+	err := fmt.Errorf("stopping after a fatal error (data directory %s): %w", dir, cause)
+	if errors.Is(cause, node.ErrReplaced) {
+		return &exitError{exitUsage, err}
+	}
+	return err
 }
 
 // settings reads the configuration, and sets the data directory if it is open.

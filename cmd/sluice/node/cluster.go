@@ -71,7 +71,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	incarnation := 1 + rand.Uint64N(math.MaxInt64) // Zero means none.
 	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: incarnation, inviter: task.NewGroup(n.o.Machine.clock(), nil)}
 	c.hasDynamicTLS = n.hasDynamicTLS
-	c.stopReplaced = sync.OnceFunc(func() { n.o.OnFailed(errReplaced) })
+	c.stopReplaced = sync.OnceFunc(func() { n.o.OnFailed(ErrReplaced) })
 	var err error
 	if c.shared, err = n.chooseSharedPort(fsys, joined); err != nil {
 		return err

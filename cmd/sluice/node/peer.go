@@ -234,7 +234,8 @@ func (c *cluster) admits(id kafkaproto.NodeID) bool {
 	return ctl.Image().Node(id) != nil
 }
 
-var errReplaced = errors.New("another process has replaced this broker, which stops so that it acknowledges no more records; " +
+// ErrReplaced ends a process whose node id another one has taken over.
+var ErrReplaced = errors.New("another process has replaced this broker, which stops so that it acknowledges no more records; " +
 	"do not start it again while the other one runs")
 
 // isCutOff reports whether this process was registered, and has lost the majority. It still serves its partitions of one
