@@ -126,3 +126,37 @@ func TestControllerAcceptsLoginsOverHTTP(t *testing.T) {
 		}
 	})
 }
+
+// TestAnonymousSuperUserKeepsAdministration stops a rolling restart that turns the authorizer on before its last broker.
+func TestAnonymousSuperUserKeepsAdministration(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 3, secretFile(t, "only"))
+		turnOn := func(b *cluster.Broker, superUsers string) {
+			b.Override(withAuthorizer)
+			b.Override("super.users=" + superUsers)
+			b.Restart()
+		}
+		last := site.Of(t, s.Brokers[2]).Connect().SeedBrokers()[0]
+		awaitResult := func(want error) {
+			s.Eventually(func() error {
+				req := kmsg.NewPtrCreateTopicsRequest()
+				req.ValidateOnly = true
+				req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: 1, ReplicationFactor: 1}}
+				resp, err := req.RequestWith(t.Context(), last)
+				if err != nil {
+					return err
+				}
+				if got := kerr.ErrorForCode(resp.Topics[0].ErrorCode); !errors.Is(got, want) {
+					return fmt.Errorf("the last broker responds with error code %d", resp.Topics[0].ErrorCode)
+				}
+				return nil
+			})
+		}
+
+		turnOn(s.Brokers[0], "User:admin;User:ANONYMOUS")
+		turnOn(s.Brokers[1], "User:admin")
+		awaitResult(kerr.TopicAuthorizationFailed)
+		turnOn(s.Brokers[1], "User:admin;User:ANONYMOUS")
+		awaitResult(nil)
+	})
+}

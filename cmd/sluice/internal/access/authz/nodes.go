@@ -2,8 +2,10 @@ package authz
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -45,6 +47,22 @@ func (n Nodes) enforcer() *meta.Node {
 	return nil
 }
 
+// trustsAnonymous reports whether the principal is the anonymous user, and a super user of every other node with an authorizer.
+// The clients of an open port then keep their access during the rolling restart that turns the authorizer on or off.
+func (n Nodes) trustsAnonymous(principal acl.Principal) bool {
+	name := authn.Anonymous.String()
+	if principal.String() != name || n.enforcer() == nil {
+		return false
+	}
+
+	for _, other := range n.Image.Nodes() {
+		if other.Authorizer != nil && other.ID != n.Self && !slices.Contains(other.Authorizer.SuperUsers, name) {
+			return false
+		}
+	}
+	return true
+}
+
 // Administrative reports whether an operation changes the cluster or reveals a credential.
 func Administrative(op acl.Operation, resource acl.Resource) bool {
 	switch op {
@@ -61,7 +79,7 @@ func (n Nodes) Veto(own *Authorizer, actor audit.Actor, op acl.Operation, resour
 		return nil
 	}
 	if own == nil {
-		if n.Lacking() {
+		if n.Lacking() && !n.trustsAnonymous(actor.Principal) {
 			return fmt.Errorf("%s, so it serves no administrative request: use another node, or set authorizer.class.name or %s=false on it",
 				n.WhyLacking(), checkNodesKey)
 		}
