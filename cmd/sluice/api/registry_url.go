@@ -2,6 +2,7 @@ package api
 
 import (
 	"net"
+	"net/url"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,11 +13,16 @@ import (
 )
 
 // registryURL returns the advertised URL of the schema registry, or that of its first listener as a client reaches it.
+// A client with TLS gets the first HTTPS listener, if there is one, because another may take no login.
 func (b *Broker) registryURL(c *server.Conn) string {
 	if set := b.Config.Static().Get(config.RegistryURLKey); set != "" || len(b.RegistryURLs) == 0 || c == nil {
 		return set
 	}
 	u := b.RegistryURLs[0]
+	secured := slices.IndexFunc(b.RegistryURLs, func(u url.URL) bool { return u.Scheme == "https" })
+	if secured > 0 && c.TLS() != nil {
+		u = b.RegistryURLs[secured]
+	}
 	if u.Hostname() == "" {
 		host, _ := b.Advertise(c)
 		u.Host = net.JoinHostPort(host, u.Port())
