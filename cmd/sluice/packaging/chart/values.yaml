@@ -92,6 +92,13 @@ sasl:
   # A Secret whose key "password" holds that user's password, without double quotes or a trailing newline.
   existingSecret: ""
 
+# For a release whose clients keep running while it gets TLS and SASL. See "sluice docs security/running-cluster".
+securePort:
+  # Applies tls and sasl to the new ports 9095 for Kafka and 8082 for the registry, which replace 9092 and 8081. Keep it set afterwards.
+  enabled: false
+  # Leaves 9092, 8081, the console and the external listener without TLS and logins. Their clients have full access.
+  keepOpenPort: false
+
 service:
   # For the Service from which clients inside the cluster bootstrap.
   annotations: {}

@@ -24,6 +24,46 @@ labels:
 {{ if .Values.sasl.enabled }}SASL_{{ end }}{{ ternary "SSL" "PLAINTEXT" .Values.tls.enabled }}
 {{- end }}
 
+{{/* Each is empty unless its value is set. --reuse-values from an earlier chart lacks both. */}}
+{{- define "sluice.securePort" -}}
+{{ if (.Values.securePort).enabled }}true{{ end }}
+{{- end }}
+
+{{- define "sluice.keepsOpen" -}}
+{{ if (.Values.securePort).keepOpenPort }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if the console and port 8081 use HTTPS. */}}
+{{- define "sluice.https" -}}
+{{ if and .Values.tls.enabled (not (include "sluice.keepsOpen" .)) }}true{{ end }}
+{{- end }}
+
+{{/*
+The ports for clients inside the cluster, as JSON. The last one has the settings of tls and sasl.
+A listener keeps its name through a rolling restart, because a broker lists only the others that have the client's listener.
+*/}}
+{{- define "sluice.clientPorts" -}}
+{{- $secure := include "sluice.securePort" . }}
+{{- $ports := list }}
+{{- if or (not $secure) (include "sluice.keepsOpen" .) }}
+{{- $ports = append $ports (dict "listener" "CLIENT" "name" "kafka" "port" "9092" "registryName" "registry" "registry" "8081" "https" (include "sluice.https" .)) }}
+{{- end }}
+{{- if $secure }}
+{{- $ports = append $ports (dict "listener" "SECURE" "name" "kafka-secure" "port" "9095" "registryName" "registry-secure" "registry" "8082" "https" .Values.tls.enabled) }}
+{{- end }}
+{{- toJson $ports }}
+{{- end }}
+
+{{- define "sluice.clientPort" -}}
+{{ (include "sluice.clientPorts" . | fromJsonArray | last).port }}
+{{- end }}
+
+{{- define "sluice.servicePorts" -}}
+{{- range include "sluice.clientPorts" . | fromJsonArray }}
+- {name: {{ .name }}, port: {{ .port }}, targetPort: {{ .name }}}
+{{- end }}
+{{- end }}
+
 {{/* A StatefulSet's name has at most 52 characters. */}}
 {{- define "sluice.controllerName" -}}
 {{ include "sluice.name" . | trunc 41 | trimSuffix "-" }}-controller
@@ -52,7 +92,7 @@ matchExpressions:
 
 {{/* Not empty if clients must log in. */}}
 {{- define "sluice.login" -}}
-{{ if or .Values.sasl.enabled (eq .Values.tls.clientAuth "required") }}true{{ end }}
+{{ if and (or .Values.sasl.enabled (eq .Values.tls.clientAuth "required")) (not (include "sluice.keepsOpen" .)) }}true{{ end }}
 {{- end }}
 
 {{/* The fields that all containers share. */}}

@@ -2,7 +2,9 @@
 {{- define "sluice.shared" -}}
 {{- $protocol := include "sluice.protocol" . }}
 log.dirs: /var/lib/sluice/data
-listener.security.protocol.map: CLIENT:{{ $protocol }},EXTERNAL:{{ $protocol }},CONTROLLER:{{ trimPrefix "SASL_" $protocol }}
+{{- $old := ternary $protocol "PLAINTEXT" (empty (include "sluice.keepsOpen" .)) }}
+listener.security.protocol.map: CLIENT:{{ $old }},EXTERNAL:{{ $old }},CONTROLLER:{{ trimPrefix "SASL_" $protocol }}
+  {{- if include "sluice.securePort" . }},SECURE:{{ $protocol }}{{ end }}
 controller.listener.names: CONTROLLER
 {{- $peers := list }}
 {{- if .Values.controllers.replicas }}
@@ -54,7 +56,7 @@ sluice.remote.credentials.file: /etc/sluice/object-storage/credentials
 sluice.peer.secret.file=/etc/sluice/previous-peer/secret
 {{- end }}
 {{- if .Values.peer.allowPlaintext }}
-listener.security.protocol.map=CLIENT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
+listener.security.protocol.map=CLIENT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT{{ if include "sluice.securePort" . }},SECURE:{{ include "sluice.protocol" . }}{{ end }}
 {{- end }}
 {{- end }}
 
@@ -69,10 +71,11 @@ listeners: CONTROLLER://:9093
 {{- if .Values.controllers.replicas }}
 process.roles: broker
 {{- end }}
-listeners: CLIENT://:9092,CONTROLLER://:9093{{ if .Values.external.enabled }},EXTERNAL://:9094{{ end }}
+{{- $ports := include "sluice.clientPorts" . | fromJsonArray }}
+listeners: {{ range $ports }}{{ .listener }}://:{{ .port }},{{ end }}CONTROLLER://:9093{{ if .Values.external.enabled }},EXTERNAL://:9094{{ end }}
 {{- if .Values.tls.enabled }}
-listener.name.client.ssl.client.auth: {{ .Values.tls.clientAuth }}
-{{- if .Values.external.enabled }}
+listener.name.{{ lower (last $ports).listener }}.ssl.client.auth: {{ .Values.tls.clientAuth }}
+{{- if and .Values.external.enabled (not (include "sluice.keepsOpen" .)) }}
 listener.name.external.ssl.client.auth: {{ .Values.tls.clientAuth }}
 {{- if .Values.external.tlsSecret }}
 listener.name.external.ssl.keystore.location: /etc/sluice/external-tls
@@ -83,9 +86,11 @@ listener.name.external.ssl.keystore.location: /etc/sluice/external-tls
 {{- $credential := printf "[name=%s,password=\"${env:SLUICE_PASSWORD}\"]" .Values.sasl.user }}
 sluice.bootstrap.scram: SCRAM-SHA-256={{ $credential }},SCRAM-SHA-512={{ $credential }}
 {{- end }}
-{{- $scheme := ternary "https://" "" .Values.tls.enabled }}
+{{- if include "sluice.keepsOpen" . }}
+sluice.http.allow.anonymous: true
+{{- end }}
 {{- if .Values.console.enabled }}
-sluice.http.listeners: "{{ $scheme }}:8080"
+sluice.http.listeners: "{{ if include "sluice.https" . }}https://{{ end }}:8080"
 {{- $service := printf "%s-console" (include "sluice.name" .) }}
 {{- $hosts := list $service (printf "%s.%s" $service .Release.Namespace) (printf "*.%s.svc" .Release.Namespace) }}
 {{- $hosts = append $hosts (printf "*.%s.svc.%s" .Release.Namespace .Values.clusterDomain) }}
@@ -99,7 +104,7 @@ sluice.console.allow.remote: true
 {{- end }}
 {{- end }}
 {{- if .Values.registry.enabled }}
-sluice.schema.registry.listeners: "{{ $scheme }}:8081"
+sluice.schema.registry.listeners: "{{ range $i, $port := $ports }}{{ if $i }},{{ end }}{{ if .https }}https://{{ end }}:{{ .registry }}{{ end }}"
 {{- end }}
 {{- end }}
 
@@ -150,6 +155,9 @@ sluice.http.metrics: authorized
 {{- fail (printf "put the value of %s in config in quotes: Helm rounds such a large number" $key) }}
 {{- end }}
 {{- $_ := set $settings $key $value }}
+{{- end }}
+{{- if and (include "sluice.keepsOpen" .) (get $settings "authorizer.class.name") }}
+{{- $_ := set $settings "super.users" (list (get $settings "super.users") "User:ANONYMOUS" | compact | join ";") }}
 {{- end }}
 {{- range $key, $_ := include "sluice.secretConfig" . | fromJson }}
 {{- $_ := set $settings $key (printf "${dir:/etc/sluice/secret-config:%s}" $key) }}

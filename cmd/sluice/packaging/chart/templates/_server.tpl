@@ -44,7 +44,9 @@
 {{- end }}
 {{- $advertised := list (printf "CONTROLLER://%s:9093" $host) }}
 {{- if $broker }}
-{{- $advertised = prepend $advertised (printf "CLIENT://%s:9092" $host) }}
+{{- range include "sluice.clientPorts" . | fromJsonArray | reverse }}
+{{- $advertised = prepend $advertised (printf "%s://%s:%s" .listener $host .port) }}
+{{- end }}
 {{- end }}
 {{- if $external }}
 {{- $externalHost := .Values.external.host | default (ternary "127.0.0.1" "" (eq .Values.external.type "PortForward")) }}

@@ -6,6 +6,21 @@
 {{- if and (not .Values.tls.enabled) (ne .Values.tls.clientAuth "none") }}
 {{- fail "tls.clientAuth needs tls.enabled" }}
 {{- end }}
+{{- $keepsOpen := include "sluice.keepsOpen" . }}
+{{- $securePort := include "sluice.securePort" . }}
+{{- if and $keepsOpen (not $securePort) }}
+{{- fail "securePort.keepOpenPort needs securePort.enabled" }}
+{{- end }}
+{{- if and $securePort (not (or .Values.tls.enabled .Values.sasl.enabled)) }}
+{{- fail "securePort.enabled needs tls.enabled or sasl.enabled" }}
+{{- end }}
+{{- range $name := list "external" "console" "registry" }}
+{{- with get $.Values $name }}
+{{- if and $keepsOpen .enabled (not .allowAnonymous) (ne (toString .type) "PortForward") }}
+{{- fail (printf "securePort.keepOpenPort gives the clients of %s full access: set %[1]s.allowAnonymous, or %[1]s.enabled=false" $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- with .Values.external }}
 {{- if .enabled }}
 {{- if and (eq .type "LoadBalancer") (not (contains "{id}" .host)) }}
@@ -120,6 +135,9 @@
 {{- fail "tls.enabled cannot change to false; install a new release and mirror the topics" }}
 {{- else if and (not (contains "CONTROLLER:SSL" .)) $.Values.tls.enabled (not $.Values.peer.allowPlaintext) }}
 {{- fail "the running brokers use no TLS: set peer.allowPlaintext=true in this upgrade, and remove it in the next" }}
+{{- end }}
+{{- if and $securePort (not (contains ",SECURE:" .)) (not (and $keepsOpen (contains "CLIENT:PLAINTEXT" .))) }}
+{{- fail "securePort.enabled would cut off the clients of port 9092: it needs securePort.keepOpenPort in this upgrade, and a release without TLS and SASL" }}
 {{- end }}
 {{- end }}
 {{- if and (eq .name "peer") (not (has .secret.secretName (list ($.Values.peer.existingSecret | default (print $name "-peer")) $.Values.peer.previousSecret))) }}

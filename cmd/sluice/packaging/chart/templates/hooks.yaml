@@ -55,7 +55,7 @@ subjects:
             {{- range until (min 3 .Values.replicas | int) }}
             {{- /* A pod's own name exists before any upgrade, but a certificate may lack it. */}}
             {{- $host := ternary (include "sluice.host" (list $ "broker" .)) (printf "%s-%d.%s" $name . (include "sluice.domain" $)) $.Values.tls.enabled }}
-            {{- $seeds = append $seeds (print $host ":9092") }}
+            {{- $seeds = append $seeds (print $host ":" (include "sluice.clientPort" $)) }}
             {{- end }}
             - name: SLUICE_BOOTSTRAP_SERVER
               value: {{ join "," $seeds }}

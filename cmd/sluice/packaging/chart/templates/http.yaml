@@ -1,5 +1,5 @@
 {{- $name := include "sluice.name" . }}
-{{- range $service, $port := dict "console" 8080 "registry" 8081 }}
+{{- range $service := list "console" "registry" }}
 {{- with get $.Values $service }}
 {{- if .enabled }}
 ---
@@ -18,7 +18,13 @@ spec:
   selector:
     {{- include "sluice.selector" $ | nindent 4 }}
   ports:
-    - {name: {{ $service }}, port: {{ $port }}, targetPort: {{ $service }}, appProtocol: {{ ternary "https" "http" $.Values.tls.enabled }}}
+    {{- if eq $service "console" }}
+    - {name: console, port: 8080, targetPort: console, appProtocol: http{{ if include "sluice.https" $ }}s{{ end }}}
+    {{- else }}
+    {{- range include "sluice.clientPorts" $ | fromJsonArray }}
+    - {name: {{ .registryName }}, port: {{ .registry }}, targetPort: {{ .registryName }}, appProtocol: http{{ if .https }}s{{ end }}}
+    {{- end }}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

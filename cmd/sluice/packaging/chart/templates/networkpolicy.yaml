@@ -1,5 +1,11 @@
 {{- $access := include "sluice.access" . | fromJson }}
 {{- if $access.enabled }}
+{{- $clientPorts := list (dict "port" 8080) }}
+{{- $registryPorts := list }}
+{{- range include "sluice.clientPorts" . | fromJsonArray }}
+{{- $clientPorts = concat (list (dict "port" (int .port))) $clientPorts (list (dict "port" (int .registry))) }}
+{{- $registryPorts = append $registryPorts (dict "port" (int .registry)) }}
+{{- end }}
 {{- $servers := dict "podSelector" (include "sluice.servers" . | fromYaml) }}
 {{- $hooks := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" "sluice-hook" "app.kubernetes.io/instance" .Release.Name)) -}}
 apiVersion: networking.k8s.io/v1
@@ -21,7 +27,7 @@ spec:
     {{- /* A rule with an empty list of peers would admit everyone. */}}
     {{- with $clients }}
     - from: {{ toJson . }}
-      ports: [{port: 9092}, {port: 8080}, {port: 8081}]
+      ports: {{ toJson $clientPorts }}
     {{- end }}
     {{- with $access.monitoring }}
     - from: {{ toJson . }}
@@ -30,11 +36,11 @@ spec:
     {{- if and .Values.external.enabled (ne .Values.external.type "PortForward") }}
     - ports: [{port: 9094}]
     {{- end }}
-    {{- range $service, $port := dict "console" 8080 "registry" 8081 }}
+    {{- range $service, $ports := dict "console" (list (dict "port" 8080)) "registry" $registryPorts }}
     {{- with get $.Values $service }}
     {{- $published := or (ne .service.type "ClusterIP") (dig "ingress" "host" "" .) }}
     {{- if and .enabled $published $auto }}
-    - ports: [{port: {{ $port }}}]
+    - ports: {{ toJson $ports }}
     {{- end }}
     {{- end }}
     {{- end }}
@@ -53,6 +59,6 @@ spec:
     matchExpressions: [{key: sluice/anonymous, operator: DoesNotExist}]
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 9092}, {port: 8080}, {port: 8081}]
+    - ports: {{ toJson $clientPorts }}
 {{- end }}
 {{- end }}

@@ -9,7 +9,7 @@ spec:
   selector:
     {{- include "sluice.selector" . | nindent 4 }}
   ports:
-    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- include "sluice.servicePorts" $ | trim | nindent 4 }}
 ---
 apiVersion: v1
 kind: Service
@@ -23,7 +23,7 @@ spec:
   selector:
     {{- include "sluice.selector" . | nindent 4 }}
   ports:
-    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- include "sluice.servicePorts" $ | trim | nindent 4 }}
     - {name: peer, port: 9093, targetPort: peer}
 {{- if .Values.controllers.replicas }}
 ---
@@ -75,7 +75,7 @@ spec:
     statefulset.kubernetes.io/pod-name: {{ include (ternary "sluice.name" "sluice.controllerName" $broker) $ }}-{{ . }}
   ports:
     {{- if $broker }}
-    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- include "sluice.servicePorts" $ | trim | nindent 4 }}
     {{- end }}
     - {name: peer, port: 9093, targetPort: peer}
 {{- end }}

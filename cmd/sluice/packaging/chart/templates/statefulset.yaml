@@ -94,7 +94,7 @@ spec:
             {{- if $broker }}
             # These configure the command line for kubectl exec.
             - name: SLUICE_BOOTSTRAP_SERVER
-              value: {{ $host }}:9092
+              value: {{ $host }}:{{ include "sluice.clientPort" . }}
             - name: SLUICE_COMMAND_CONFIG
               value: /etc/sluice/config/client.properties
             {{- include "sluice.clientEnv" . | nindent 12 }}
@@ -104,7 +104,10 @@ spec:
             - {name: peer, containerPort: 9093}
             - {name: monitoring, containerPort: 9404}
             {{- if $broker }}
-            - {name: kafka, containerPort: 9092}
+            {{- $ports := include "sluice.clientPorts" . | fromJsonArray }}
+            {{- range $ports }}
+            - {name: {{ .name }}, containerPort: {{ .port }}}
+            {{- end }}
             {{- if $external }}
             - {name: external, containerPort: 9094}
             {{- end }}
@@ -112,7 +115,9 @@ spec:
             - {name: console, containerPort: 8080}
             {{- end }}
             {{- if .Values.registry.enabled }}
-            - {name: registry, containerPort: 8081}
+            {{- range $ports }}
+            - {name: {{ .registryName }}, containerPort: {{ .registry }}}
+            {{- end }}
             {{- end }}
             {{- end }}
           startupProbe:
