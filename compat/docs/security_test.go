@@ -127,6 +127,11 @@ func clusterGuide(t *testing.T, page string, least int) (string, []block) {
 	if len(blocks) < least {
 		t.Fatalf("found %d blocks", len(blocks))
 	}
+	return guideDir(t), blocks
+}
+
+// guideDir returns an empty directory but for the binary, which is on the PATH. The test ends the brokers that run there.
+func guideDir(t *testing.T) string {
 	dir := t.TempDir()
 	if err := os.Symlink(cluster.Binary(t), filepath.Join(dir, "sluice")); err != nil {
 		t.Fatal(err)
@@ -137,7 +142,7 @@ func clusterGuide(t *testing.T, page string, least int) (string, []block) {
 			stopGuideBroker(t, dir, node)
 		}
 	})
-	return dir, blocks
+	return dir
 }
 
 // stopGuideBroker kills a broker that the guide has not stopped, and waits until it releases its data directory.
