@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -47,6 +48,63 @@ func TestChartSecurePort(t *testing.T) {
 		contains(t, fmt.Sprint(err), message)
 	}
 	render(t, "--set=securePort=null")
+}
+
+// TestChartSecuresRunningPods replaces the pods with those of the guide's values and back. A client writes after each one.
+func TestChartSecuresRunningPods(t *testing.T) {
+	t.Parallel()
+	guide, certificate := readPage(t, "security/running-cluster.md"), tlsSecret(t, "*.test.svc.cluster.local")
+	values := []string{"--set=peer.existingSecret=peer,registry.enabled=true,registry.allowAnonymous=true"}
+	revision := func(block string) manifests {
+		flags := regexp.MustCompile(`--set=\S+`).FindAllString(strings.ReplaceAll(block, "--set ", "--set="), -1)
+		m := render(t, slices.Concat(values, flags)...)
+		m["Secret/sluice-tls"] = certificate
+		m["Secret/sluice-admin"] = object{Data: map[string]string{"password": "secret"}}
+		m["Secret/peer"] = object{Data: map[string]string{"secret": strings.Repeat("1", 32)}}
+		return m
+	}
+	first := guide.block("keepOpenPort=true")
+	open, both, secured := revision(""), revision(first), revision(first+guide.block("keepOpenPort=false"))
+
+	n := newNetwork(t)
+	pods := n.startCluster(open)
+	client, _ := n.container()
+	write(t, client.root+"/ca.crt", certificate.Data["ca.crt"])
+	write(t, client.root+"/password", "secret")
+	const broker = "-bsluice-broker-0.test.svc.cluster.local"
+	anonymous := []string{broker + ":9092", "--timeout=1m"}
+	admin := []string{broker + ":9095", "--timeout=1m", "--tls-ca=/ca.crt", "--user=admin", "--password-file=/password"}
+	sent := []string{records}
+	roll := func(m manifests, flags []string) {
+		for i := range pods {
+			pods[i].stop()
+			pods[i] = n.startPod(m, i, pods[i])
+			client.run(append([]string{"sluice", "cluster", "wait", "--healthy", "--nodes=3"}, flags...)...)
+
+			sent = append(sent, fmt.Sprint("record ", len(sent), "."))
+			produce := client.command(append([]string{"sluice", "produce", "orders"}, flags...)...)
+			produce.Stdin = strings.NewReader(sent[len(sent)-1] + "\n")
+			succeed(t, produce)
+		}
+	}
+	registryStatus := func(scheme, port string, flags ...string) string {
+		status, _ := n.command(append([]string{"curl", "-kso/dev/null", "-w%{http_code}", scheme + pods[0].address + port + "/subjects"}, flags...)...).Output()
+		return string(status)
+	}
+	registries := func() string {
+		return registryStatus("http://", ":8081") + " " + registryStatus("https://", ":8082") + " " + registryStatus("https://", ":8082", "-uadmin:secret")
+	}
+
+	roll(both, anonymous)
+	contains(t, registries(), "200 200 200")
+	roll(secured, admin)
+	contains(t, registries(), "000 401 200")
+	if client.command("sluice", "topic", "list", broker+":9092", "--timeout=2s").Run() == nil {
+		t.Error("the old port is still open")
+	}
+	roll(both, admin)
+	roll(open, anonymous)
+	contains(t, client.run(append([]string{"sluice", "consume", "orders", "-e"}, anonymous...)...), sent...)
 }
 
 // shopScript writes a numbered record and a schema in each round, until the file $1 exists. $2 and $3 are the options of kcat and curl.

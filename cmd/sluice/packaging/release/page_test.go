@@ -62,7 +62,7 @@ func (p page) only(pattern *regexp.Regexp, text string) string {
 }
 
 // replace applies a change that the manual describes in words. Each old text must occur.
-func replace(t *testing.T, code string, oldNew ...string) string {
+func replace(t testing.TB, code string, oldNew ...string) string {
 	t.Helper()
 	for pair := range slices.Chunk(oldNew, 2) {
 		if !strings.Contains(code, pair[0]) {
