@@ -10,6 +10,7 @@ import (
 	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -32,6 +33,8 @@ func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
 		list := ext.ProblemList{Problems: host.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())}
 		if !list.Partial {
 			list.Open = b.Node.OpenListeners()
+		}
+		if len(list.Open) > 0 && !b.hidesTopics(may) {
 			for i := range list.Open {
 				b.Uses.Describe(&list.Open[i])
 			}
@@ -58,6 +61,16 @@ func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
 		}
 		ext.Progress.Put(response, report)
 	}
+}
+
+// hidesTopics reports whether the latest clients of a listener could give away the writers that visibleProblems omits.
+func (b *Broker) hidesTopics(may func(acl.Resource) bool) bool {
+	for t := range b.Controller.Image().Topics() {
+		if !may(acl.Topic(t.Name)) && !meta.IsInternal(t.Name) {
+			return true
+		}
+	}
+	return false
 }
 
 // visibleProblems applies the rules of host.Problem. A client that may describe the cluster learns the kinds of the others.
