@@ -391,3 +391,28 @@ func TestFailedStartRemembersLostJournal(t *testing.T) {
 		}
 	})
 }
+
+// Brokers 1 and 2 have no trace of their replicas, which must not count as an intact majority.
+func TestRecoveryOfDirectoriesLostWithTheJournal(t *testing.T) {
+	for name, removed := range map[string][]string{
+		"one log":  {"journal", "t-0"},
+		"all logs": {"journal", "*-[0-9]*"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := newSite(t, 3)
+				s.servedBy(3, 0, 100)
+				s.Stop(1, 2, 3)
+				for _, pattern := range removed {
+					for _, dir := range slices.Concat(s.Files(1, pattern), s.Files(2, pattern)) {
+						s.Must(os.RemoveAll(dir))
+					}
+				}
+
+				s.recover("t-0 3 0-99", s.Path(1), s.Path(2), s.Path(3))
+				s.Start(1, 2, 3)
+				s.servedBy(1, 0, 100)
+			})
+		})
+	}
+}

@@ -21,6 +21,8 @@ const (
 	maxIncarnationBytes = 64 << 20
 	// maxRuns bounds the starts that a data directory remembers.
 	maxRuns = 256
+
+	lostRaftState = "the journal has lost the Raft state of the metadata log"
 )
 
 // incarnation is the content of incarnationFile.
@@ -184,7 +186,7 @@ func PrepareReplica(o Options, m Membership) error {
 	case hasPeers && kafkaproto.IsCorrupt(err):
 		return in.stateLost(o, err, l.Replicated())
 	case registered && !l.Replicated():
-		return in.stateLost(o, errors.New("the journal has lost the Raft state of the metadata log"), false)
+		return in.stateLost(o, errors.New(lostRaftState), false)
 	}
 	return nil
 }

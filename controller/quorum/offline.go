@@ -52,8 +52,17 @@ func openStopped(fsys vfs.FS, dir string, id Identity) (d *Stopped, err error) {
 	return d, err
 }
 
-// Retired returns the loss of state that the broker has detected, or nil.
-func (d *Stopped) Retired() *StateLostError { return d.file.Retired }
+// Retired returns the loss of state that the broker has detected, or that its next start would find in the journal
+// (PrepareReplica), or nil. log is the result of Metadata. Without the journal, a replica whose directory is missing
+// looks like one that was never created, so none of the broker's replicas may vote.
+func (d *Stopped) Retired(s *store.Store, log salvage.Copy) *StateLostError {
+	// An interrupted recovery may have replaced the journal, and then cleared the history in RecordRecovery.
+	hadRaftState := d.file.History.Directory == d.Identity.Directory || d.file.Recovery != nil && d.file.Recovery.Restored
+	if d.Member && (s.JournalLost() || hadRaftState && len(log.Voters) == 0) {
+		return &StateLostError{Reason: lostRaftState}
+	}
+	return d.file.Retired
+}
 
 // Metadata returns the newest image that the directory can produce, including uncommitted records. The copy ends there.
 // The image also has tombstones for the deletions in readable records after a corruption.

@@ -159,7 +159,7 @@ func (d *Directory) survey(s *store.Store) error {
 	}
 	d.Survey = &Survey{
 		Version: surveyVersion, Cluster: c.Identity.ClusterID, Broker: c.Identity.NodeID, Directory: c.Identity.Directory,
-		Member: c.Member, Retired: c.Retired(), Level: level, JournalLost: s.JournalLost(),
+		Member: c.Member, Retired: c.Retired(s, log), Level: level, JournalLost: s.JournalLost(),
 		Copies: map[string]salvage.Copy{metadata.String(): log},
 	}
 	if err := d.surveyUnidentified(); err != nil {
