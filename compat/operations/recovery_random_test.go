@@ -113,15 +113,23 @@ func (s *rig) damageBroker(r *rand.Rand, n int, age func()) {
 	}
 }
 
-// checkRecovered compares a topic with what was written, with what was readable before the recovery, and with its report.
-func (s *rig) checkRecovered(topic string, steps []recoveryStep, readable []batch.Batch) {
+// knownStart returns the log start of t that the brokers' files still show. Only the loss of every journal, together
+// with every directory's record of the trim, may undo it (docs/reference/recovery.md).
+func (s *rig) knownStart() kafkaproto.Offset {
+	for n := 1; n <= 3; n++ {
+		epochs, _ := segment.ReadEpochs(vfs.OS(), s.Path(n, "t-0")) // an unreadable file shows nothing
+		if len(s.Files(n, "journal"))+len(s.Files(n, "t-0/*.start")) > 0 || len(epochs) > 0 && epochs[0].Start == trimmedTo {
+			return trimmedTo
+		}
+	}
+	return 0
+}
+
+// checkRecovered compares a topic with what was written from first on, with what was readable before the recovery, and with its report.
+func (s *rig) checkRecovered(topic string, first kafkaproto.Offset, steps []recoveryStep, readable []batch.Batch) {
 	var step recoveryStep
 	if at := slices.IndexFunc(steps, func(r recoveryStep) bool { return r.Partition == topic+"-0" }); at >= 0 {
 		step = steps[at]
-	}
-	first := kafkaproto.Offset(0)
-	if topic == "t" {
-		first = trimmedTo
 	}
 	var want []string
 	for offset := first; offset < damagedRounds*roundRecords; offset++ {
@@ -145,7 +153,11 @@ func TestRecoveryOfRandomDamage(t *testing.T) {
 	t.Parallel()
 	run := tier.Of(t, 2, 0)
 	t.Cleanup(func() { run.Report(t, "recoveries of three brokers from random damage") })
-	for seed := range run.Seeds() {
+	seeds := []uint64{
+		930000, // no file is left that shows the trim
+		930001, // both brokers of pair lose its directory and their journals
+	}
+	for _, seed := range slices.AppendSeq(seeds, run.Seeds()) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				s, r := emptySite(t, 3, noBalancer), rand.New(rand.NewPCG(seed, 0))
@@ -163,6 +175,7 @@ func TestRecoveryOfRandomDamage(t *testing.T) {
 				for topic, batches := range written {
 					written[topic] = slices.DeleteFunc(batches, func(b batch.Batch) bool { return !s.onDisk(b, topic+"-0") })
 				}
+				first := map[string]kafkaproto.Offset{"t": s.knownStart()}
 				out, err := s.run("", args...)
 				s.Must(err)
 				t.Log(strings.Join(strings.Fields(out), " "))
@@ -174,7 +187,7 @@ func TestRecoveryOfRandomDamage(t *testing.T) {
 					s.Poll("the end of the rebuild", func() bool { return len(s.Files(n, "*-damaged")) == 0 })
 				}
 				for _, topic := range damagedTopics {
-					s.checkRecovered(topic, steps, written[topic])
+					s.checkRecovered(topic, first[topic], steps, written[topic])
 				}
 			})
 		})
