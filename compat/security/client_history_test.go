@@ -32,8 +32,7 @@ var smallInternalTopics = []string{
 	"group.initial.rebalance.delay.ms=0",
 }
 
-// TestClientHistoryOfAnOpenCluster runs the binary.
-func TestClientHistoryOfAnOpenCluster(t *testing.T) {
+func TestClientHistoryOfAnOpenClusterOnBinary(t *testing.T) {
 	t.Parallel()
 	const hostile = "<b>\x1b[2J\u202e"
 	s := site.StartWithRegistry(t, 3, smallInternalTopics...)

@@ -43,7 +43,7 @@ func TestStoredACLsNeedAChoice(t *testing.T) {
 	}
 }
 
-func TestLintSeesStoredACLs(t *testing.T) {
+func TestLintSeesStoredACLsOnBinary(t *testing.T) {
 	s := site.Start(t, 3, withAuthorizer, "super.users=User:ANONYMOUS", secretFile(t, "only"))
 	lint := "config lint --data " + s.Brokers[0].DataDir()
 	s.Sluice(protectPayroll)

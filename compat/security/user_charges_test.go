@@ -240,6 +240,7 @@ func TestChargesAgreeWithTheHeap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		runtime.MemProfileRate = 16 << 10 // The bubble has its own process.
 		settings := list("max.incremental.fetch.session.cache.slots=2000 group.streams.initial.rebalance.delay.ms=0")
+		settings = append(settings, "sluice.client.history.enable=false") // It has a bound of its own, and denies no request.
 		for _, kind := range list("consumer share streams") {
 			settings = append(settings, "group."+kind+".session.timeout.ms=900000", "group."+kind+".max.session.timeout.ms=900000")
 		}
