@@ -205,6 +205,11 @@ func TestClientHistoryFollowsACLs(t *testing.T) {
 		admin.Sluice("acl create --principal User:ops --topic public --operation describe")
 		ops.Expect(0, "(?s)Topic:public.*omits the resources that you may not describe", "cluster usage --resources")
 		ops.Expect(5, "", "topic clients payroll")
+		rows = site.JSON[historyListing](ops, "topic clients public").Rows
+		if len(rows) != 1 || len(rows[0].Groups) > 0 {
+			t.Errorf("a user without Alter sees %+v", rows)
+		}
+		ops.Expect(5, "groups of users needs the Alter permission", "acl suggest")
 		time.Sleep(time.Minute)
 		for _, line := range []string{"cluster usage --resources -o json", "cluster usage -o json", "topic unused --for 1s -o json"} {
 			if out := ops.Sluice(line); strings.Contains(out, "payroll") {

@@ -187,6 +187,9 @@ func (b *Broker) serveUses(r *Request, tags *kmsg.Tags) bool {
 		resp := kmsg.NewPtrDescribeClusterResponse()
 		resp.ClusterAuthorizedOperations = notAsked
 		report := b.Uses.Report(q, mayDescribe)
+		if !r.permits(acl.Alter, acl.Cluster()) {
+			report.HideGroups()
+		}
 		report.Policy = b.Authorizer.Policy(func(superUser string) bool {
 			return slices.ContainsFunc(report.Rows, func(row uses.Row) bool { return row.Principal.ListedIn([]string{superUser}) })
 		})

@@ -50,6 +50,8 @@ type Report struct {
 	Gaps      []Gap `json:"gaps,omitempty"`
 	// Hidden is true if rows are omitted, because the caller may not describe their resources.
 	Hidden bool `json:"hidden,omitempty"`
+	// GroupsHidden is true if HideGroups has removed any.
+	GroupsHidden bool `json:"groups_hidden,omitempty"`
 	// Policy is nil without an authorizer. It has only the super users that have rows.
 	Policy *acl.Policy `json:"policy,omitempty"`
 	// Truncated is true if there are more than MaxClients.
@@ -108,6 +110,16 @@ func (r *Recorder) Report(q Query, mayDescribe func(acl.Resource) bool) Report {
 		report.Hidden = true
 	}
 	return report
+}
+
+// HideGroups removes the groups that the users of the rows are members of.
+func (r *Report) HideGroups() {
+	for i := range r.Rows {
+		if p := &r.Rows[i].Principal; !p.Groups().IsZero() {
+			*p = p.WithGroups(acl.Groups{})
+			r.GroupsHidden = true
+		}
+	}
 }
 
 func (r *Recorder) selection(q Query, now int64) func(*row) bool {

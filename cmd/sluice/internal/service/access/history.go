@@ -26,6 +26,9 @@ func readRules(ctx context.Context, c *service.Client, within time.Duration) (cl
 		return clients.History{}, grants.Rules{}, err
 	}
 	h, err := clients.Read(ctx, c, uses.Query{WithinMs: within.Milliseconds()})
+	if h.GroupsHidden { // Every ACL for a group would seem unused.
+		err = service.Codef(service.Denied, kerr.ClusterAuthorizationFailed, "seeing the groups of users needs the Alter permission on the cluster")
+	}
 	rules := grants.Rules{Policy: *cmp.Or(h.Policy, &acl.Policy{AllowIfNoACL: true}), ACLs: new(acl.Set)}
 	return h, rules.With(stored, nil), err
 }

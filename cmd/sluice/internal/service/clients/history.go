@@ -27,6 +27,8 @@ type History struct {
 	Coverage Coverage
 	// Policy is nil if no broker has an authorizer. It has only the super users that have rows.
 	Policy *acl.Policy
+	// GroupsHidden is true if the principals lack their groups, because the caller may not alter the cluster.
+	GroupsHidden bool
 }
 
 // Read asks every broker. A broker that does not answer is in Coverage.Missing, and is no error. Without Describe on the
@@ -101,6 +103,7 @@ func sum(responses []response, now time.Time) History {
 
 	h := History{Rows: uses.Sum(slices.Concat(rows...)), Topics: sumTopics(topics), Coverage: coverageOf(responses, now)}
 	h.Policy = sumPolicies(responses)
+	h.GroupsHidden = slices.ContainsFunc(responses, func(r response) bool { return r.report.GroupsHidden })
 	slices.SortFunc(h.Rows, uses.Busiest)
 	h.Coverage.Merged = slices.ContainsFunc(h.Rows, func(r uses.Row) bool { return r.Merged || r.Unnamed })
 	return h
