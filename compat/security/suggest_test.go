@@ -139,6 +139,28 @@ func TestSuggestionForAnOpenCluster(t *testing.T) {
 	})
 }
 
+// For the time lag, group describe reads a record. For a missing group, it reads a setting of every topic.
+func TestDescribingAGroupEarnsNoAccessToRecords(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		issuer := site.NewIssuer(t)
+		s := site.Start(t, 1, slices.Concat(aclSettings(), memberSettings(issuer), []string{"allow.everyone.if.no.acl.found=true"})...)
+		admin, monitor := s.As(issuer, "admin"), s.As(issuer, "monitor")
+		admin.Sluice("topic create orders payroll")
+		admin.Sluice("produce orders", "a record")
+		admin.Sluice("consume orders -g billing -n 1")
+		admin.Sluice("produce orders", "an unread record")
+		monitor.Sluice("group describe billing")
+		monitor.Expect(3, "does not exist", "group describe biling")
+
+		_, comments, entries := suggestion(admin, "")
+		wantTexts(t, comments, "a detail that it can omit", `Read on Topic "orders"`, `DescribeConfigs on Topic "payroll"`)
+		wantTexts(t, entries, "User:monitor group: billing operations: [Describe]")
+		if strings.Contains(entries, "Read") || strings.Contains(entries, "payroll") {
+			t.Errorf("the entries are %s", entries)
+		}
+	})
+}
+
 func TestFirstACLNamesTheClientsThatItShutsOut(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		issuer := site.NewIssuer(t)

@@ -42,6 +42,7 @@ type Omission string
 const (
 	Anonymous Omission = "the client has no login"
 	Attempted Omission = "the attempt was denied"
+	Detail    Omission = "a command asked for a detail that it can omit, such as a time lag"
 	Forbidden Omission = "a Deny or a block forbids it"
 	Forgotten Omission = "the history has lost the name of the user or the resource"
 	Unfit     Omission = "an ACL cannot have this name, or would read it as a wildcard"
@@ -142,6 +143,8 @@ func (s *suggester) omission(row *uses.Row) Omission {
 		return Anonymous
 	case row.Denied:
 		return Attempted
+	case row.ClientID == uses.DetailsClientID:
+		return Detail
 	case row.Unnamed || row.Principal.IsZero():
 		return Forgotten
 	case wildcard || b.Validate() != nil || !strings.HasPrefix(b.Principal, "User:") || !slices.Contains(b.Type.Operations(), b.Operation):
@@ -223,6 +226,8 @@ func (s *suggester) review(b acl.Binding) (reasons []string) {
 		reasons = append(reasons, "The name looks generated, but has no prefix. The client's next name will be denied.")
 	case b.Type == acl.TypeCluster && slices.Contains([]acl.Operation{acl.Alter, acl.AlterConfigs, acl.ClusterAction}, b.Operation):
 		reasons = append(reasons, b.Operation.String()+" on the cluster makes the user an administrator.")
+	case !slices.ContainsFunc(rows, func(row *uses.Row) bool { return !mayBeForDetails(row) }):
+		reasons = append(reasons, "Only Sluice's own tools asked for this. They also ask for details that they can do without.")
 	}
 
 	if slices.ContainsFunc(rows, func(row *uses.Row) bool { return !s.current.decide(row).Allowed }) {
@@ -232,6 +237,14 @@ func (s *suggester) review(b acl.Binding) (reasons []string) {
 		reasons = append(reasons, "This applies to every host, but the user has ACLs for single hosts.")
 	}
 	return reasons
+}
+
+// mayBeForDetails reports whether the command line, the console or the HTTP API may have asked without the user's naming
+// the resource, as for the settings of all topics in a listing. A broker cannot tell such a request from a necessary one.
+func mayBeForDetails(row *uses.Row) bool {
+	ownTool := row.Software == "sluice" || row.ClientID == uses.HTTPClientID
+	forSchemas := row.ClientID == uses.HTTPClientID && row.Resource.Type == acl.TypeTopic // The registry needs Describe.
+	return ownTool && (row.Operation == acl.DescribeConfigs || (row.Operation == acl.Describe && !forSchemas))
 }
 
 // othersUnder lists the names under a prefix that the history or an Allow connects with another principal.

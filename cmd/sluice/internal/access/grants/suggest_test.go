@@ -29,6 +29,8 @@ func did(user string, op acl.Operation, r acl.Resource, changes ...func(*uses.Ro
 func denied(row *uses.Row)   { row.Denied = true }
 func orCreate(row *uses.Row) { row.OrCluster = acl.Create }
 
+func byCommand(row *uses.Row) { row.Software = "sluice" }
+
 func allow(user string, op acl.Operation, r acl.Resource) acl.Binding {
 	return literal(new(did(user, op, r)))
 }
@@ -109,6 +111,14 @@ func TestSuggest(t *testing.T) {
 				did("a", acl.Read, group("connect-s3"), func(row *uses.Row) { row.ClientID = "connector-consumer-s3-0" }),
 			},
 			want: "a Read Group:connect-...?; a Read Group:workers; a Write TransactionalId:workers-...?; b Read Group:console-consumer-...?",
+		},
+		"details for Sluice's tools": {
+			rows: []uses.Row{
+				did("a", acl.DescribeConfigs, topic("t"), byCommand), did("a", acl.Describe, cluster, byCommand),
+				did("a", acl.Describe, topic("u"), byCommand), did("a", acl.Write, topic("u"), byCommand),
+				did("b", acl.DescribeConfigs, topic("t"), byCommand), did("b", acl.DescribeConfigs, topic("t")),
+			},
+			want: "a DescribeConfigs Topic:t?; a Write Topic:u; a Describe Cluster:kafka-cluster?; b DescribeConfigs Topic:t",
 		},
 		"no empty prefix": {
 			rows: []uses.Row{did("a", acl.Read, group(uuid)), did("a", acl.Read, group("*-"+uuid))},

@@ -22,6 +22,9 @@ const (
 	InternalClientID = "sluice-internal"
 )
 
+// DetailsClientID is the client id with which Sluice's tools read a detail that their result can omit. It earns no ACL.
+const DetailsClientID = "sluice-details"
+
 // Client is the sender of requests. The sender chooses ClientID, Software and Version, so escape them for display.
 type Client struct {
 	// Principal is zero in a row that stands for several users.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
@@ -190,7 +191,8 @@ func (l lagging) reader(ctx context.Context, c *service.Client, isolation kgo.Is
 		perPartition = firstBatchBytes
 	}
 	return c.With(kgo.ConsumePartitions(from), kgo.FetchMaxPartitionBytes(perPartition), kgo.FetchMaxBytes(firstBatchesBytes),
-		kgo.FetchMaxWait(100*time.Millisecond), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation), kgo.DisableFetchSessions())
+		kgo.FetchMaxWait(100*time.Millisecond), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation), kgo.DisableFetchSessions(),
+		kgo.ClientID(uses.DetailsClientID))
 }
 
 // addTimeLag reads the first unread record of each partition. The time lag stays unknown if that fails.

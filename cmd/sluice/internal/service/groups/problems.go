@@ -10,8 +10,10 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
@@ -179,7 +181,13 @@ func explainMissing(ctx context.Context, c *service.Client, found []groupadmin.G
 	ctx, cancel := service.Optional(ctx)
 	defer cancel()
 	all, _ := c.Admin.ListTopics(ctx) // Without the list the error stays as it is.
-	listed := listedGroups(ctx, c, all.Names())
+	details, failure := c.With(kgo.ClientID(uses.DetailsClientID))
+	if failure != nil {
+		return err
+	}
+	defer details.Close()
+
+	listed := listedGroups(ctx, details, all.Names())
 	maps.DeleteFunc(listed, func(_ string, groups []string) bool { return !slices.Contains(groups, found[0].Name) })
 	if len(listed) == 0 {
 		return err
