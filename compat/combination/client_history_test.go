@@ -5,6 +5,7 @@ package combination
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -31,5 +32,12 @@ func (c *cell) checkHistory(began time.Time) {
 	c.Must(json.Unmarshal([]byte(result.Stdout), &got))
 	if got.Coverage.WatchedMs > time.Since(began).Milliseconds() && !slices.Contains(got.Rows, row{Operation: "Read"}) {
 		c.T.Errorf("the client history has no gap, and no reader of %s:\n%s", topic, result.Stdout)
+	}
+
+	// These readers have no login, so they must be listed and get no ACL.
+	suggested := c.Try("acl suggest")
+	isListed := len(got.Rows) == 0 || strings.Contains(suggested.Stdout, "the client has no login")
+	if suggested.Status == 0 && (!isListed || strings.Contains(suggested.Stdout, "principal: User:ANONYMOUS")) {
+		c.T.Errorf("the suggestion is:\n%s", suggested.Stdout)
 	}
 }
