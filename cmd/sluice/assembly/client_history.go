@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
@@ -22,6 +23,7 @@ func (b *Broker) openClientHistory() *uses.Recorder {
 	o := uses.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger, FS: b.o.FS, Dir: b.o.Dir, Image: b.Controller.Image,
 		LimitBytes: min(uses.MaxBytes, int64(memory.MaxDecoded()/4)), PreviousRun: b.Controller.PreviousRun(),
+		Followed: func() string { return b.o.Config.Layers().BrokerText(config.RegistryFollowKey) },
 	}
 	if b.o.Cluster != nil {
 		o.Run = b.o.Cluster.Incarnation

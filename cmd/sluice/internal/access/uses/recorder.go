@@ -36,6 +36,8 @@ type Options struct {
 	FS     vfs.FS
 	Dir    string
 	Image  func() *meta.Image
+	// Followed returns the topic that this broker's settings make the schema registry follow, or "". It may be nil.
+	Followed func() string
 	// LimitBytes bounds the memory of the rows.
 	LimitBytes int64
 	// Run identifies this start of the broker, and PreviousRun the one before, of whatever release. Zero means unknown.

@@ -218,6 +218,34 @@ func TestRecreatedTopicInheritsNothing(t *testing.T) {
 	}
 }
 
+func TestTopicsThatAreNeededWithoutARow(t *testing.T) {
+	r := newRig(t, MaxBytes)
+	r.o.Followed = func() string { return "idle" }
+	for _, name := range []string{"my-app-counts-changelog", "gone-counts-changelog", "my-app-output"} {
+		r.create(name)
+	}
+	want := func(names ...string) {
+		t.Helper()
+		var got []string
+		for _, topic := range r.ask(Query{View: ByTopic}).Topics {
+			if topic.Job != "" {
+				got = append(got, topic.Name)
+			}
+		}
+		slices.Sort(got)
+		if !slices.Equal(got, names) {
+			t.Errorf("%q have a job, want %q", got, names)
+		}
+	}
+
+	member := Access{Operation: acl.Read, Resource: acl.Group("my-app")}
+	r.Note(nil, user("a", "c"), member, 0)
+	r.Note(nil, user("b", "c"), Access{Operation: acl.Describe, Resource: acl.Group("gone")}, 0)
+	want("idle", "my-app-counts-changelog")
+	r.Note(nil, user("b", "c"), member.unnamed(), 0)
+	want("gone-counts-changelog", "idle", "my-app-counts-changelog")
+}
+
 func TestFloodCostsOnlyItsUsersDetails(t *testing.T) {
 	const limit = 256 << 10
 	floods := map[string]func(r *rig, n int) (*Client, Access){

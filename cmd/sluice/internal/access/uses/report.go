@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
+	"strings"
 
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
@@ -68,7 +68,7 @@ type Topic struct {
 	// LastMs is 0 if there was no use. IdleMs is then meaningless.
 	LastMs int64 `json:"last_ms,omitempty"`
 	IdleMs int64 `json:"idle_ms,omitempty"`
-	// Job says which work of the brokers depends on the topic, if any. Such work leaves no row.
+	// Job says which work depends on the topic without leaving a row, if any.
 	Job string `json:"job,omitempty"`
 }
 
@@ -138,6 +138,8 @@ func (r *Recorder) selection(q Query, now int64) func(*row) bool {
 			return false
 		case q.Topic != "":
 			return topics[row.TopicID]
+		case q.View == ByTopic && row.joinsGroup():
+			return true
 		case q.View == ByTopic || q.View == ByRecords:
 			return row.Records() && img.TopicByID(row.TopicID) != nil
 		}
@@ -171,7 +173,7 @@ func (r *Recorder) rows(now int64, selected func(*row) bool) (all []Row) {
 // topics sums up rows for each topic other than Kafka's internal ones.
 func (r *Recorder) topics(rows []Row, now int64) (all []Topic) {
 	img, places := r.o.Image(), make(map[kafkaproto.TopicID]int)
-	jobs := jobsByTopic(img)
+	jobs := r.jobsByTopic(img, rows)
 	r.mu.Lock()
 	for t := range img.Topics() {
 		if t.Internal {
@@ -198,22 +200,46 @@ func (r *Recorder) topics(rows []Row, now int64) (all []Topic) {
 	return all
 }
 
-func jobsByTopic(img *meta.Image) map[string]string {
+func (r *Recorder) jobsByTopic(img *meta.Image, rows []Row) map[string]string {
+	groups := make(map[string]bool)
+	for i := range rows {
+		if rows[i].joinsGroup() {
+			groups[rows[i].Resource.Name] = true
+		}
+	}
+
 	jobs := make(map[string]string)
 	for t := range img.Topics() {
-		if img.Mirrored(t.Name) != nil {
+		switch {
+		case img.Mirrored(t.Name) != nil:
 			jobs[t.Name] = "a mirror writes it"
+		case isChangelog(t.Name, groups):
+			jobs[t.Name] = "Kafka Streams may restore its state from it"
 		}
 	}
 	for group := range img.ConfiguredGroups() {
 		jobs[img.GroupConfig(group)[config.DeadLetterTopicKey]] = "it takes dead letters"
 	}
-
-	jobs[img.BrokerConfig("")[config.RegistryFollowKey]] = "the schema registry follows it"
-	for _, n := range img.Brokers() {
-		jobs[img.BrokerConfig(strconv.Itoa(int(n.ID)))[config.RegistryFollowKey]] = "the schema registry follows it"
+	if r.o.Followed != nil {
+		jobs[r.o.Followed()] = "the schema registry follows it"
 	}
 	return jobs
+}
+
+// isChangelog reports whether a topic may back a state store of one of the groups. A running application neither writes
+// nor reads it while the store is unchanged. The empty name stands for the groups whose names are lost.
+func isChangelog(topic string, groups map[string]bool) bool {
+	rest, found := strings.CutSuffix(topic, "-changelog")
+	if !found {
+		return false
+	}
+
+	for end := range len(rest) {
+		if rest[end] == '-' && groups[rest[:end]] {
+			return true
+		}
+	}
+	return groups[""]
 }
 
 func (r *Report) sumByClient() {

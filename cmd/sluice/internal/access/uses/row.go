@@ -64,6 +64,10 @@ type Access struct {
 // Records reports whether the access is to the records of a topic, which is what makes the topic used.
 func (a Access) Records() bool { return a.TopicID != kafkaproto.TopicID{} }
 
+func (a Access) joinsGroup() bool {
+	return a.Operation == acl.Read && a.Resource.Type == acl.TypeGroup && !a.Denied
+}
+
 func (a Access) unnamed() Access {
 	a.Resource.Name = ""
 	a.TopicID = kafkaproto.TopicID{}
