@@ -32,8 +32,9 @@ func (b *Broker) apiVersions(r *Request) {
 		info := r.Info()
 		info.SoftwareName = req.ClientSoftwareName
 		info.SoftwareVersion = req.ClientSoftwareVersion
-		info.activity.software.Store(new(info.SoftwareName))
-		info.activity.softwareVersion.Store(new(info.SoftwareVersion))
+		// The first request is the library's own. An application that asks again can make up a name.
+		info.activity.software.CompareAndSwap(nil, new(info.SoftwareName))
+		info.activity.softwareVersion.CompareAndSwap(nil, new(info.SoftwareVersion))
 	}
 	if r.Version >= 5 {
 		if code := b.wrongCluster(req); code != 0 {

@@ -107,7 +107,11 @@ func (op *fetchOp) authorizedTopic(part *fetchPart) (*Topic, error) {
 	case !op.asBroker():
 		return op.r.authorizedTopic(acl.Read, part.topic, part.id, byID, 0)
 	case op.r.allow(acl.ClusterAction, acl.Cluster()):
-		return op.b.topic(part.topic, part.id, byID)
+		t, err := op.b.topic(part.topic, part.id, byID)
+		if err == nil {
+			op.r.noteRecords(acl.Read, t, 0)
+		}
+		return t, err
 	}
 	return nil, kerr.TopicAuthorizationFailed
 }

@@ -90,6 +90,37 @@ func TestIdleFetchSessionKeepsItsTopicsUsed(t *testing.T) {
 	}
 }
 
+func TestIdleFetchAsABrokerUsesItsTopic(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	r.create("t", 1)
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID = 7
+	topic := appendNew(&req.Topics)
+	topic.Topic = "t"
+	appendNew(&topic.Partitions)
+
+	ask[*kmsg.FetchResponse](r.dial(), req, 12)
+	if got := r.accesses(); !slices.Contains(got, "Read Topic:t records=true denied=false") {
+		t.Errorf("the fetch has left %q", got)
+	}
+}
+
+func TestConnectionKeepsItsFirstLibrary(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	c := r.dial()
+	for _, version := range []string{"1.0", "admin"} {
+		req := kmsg.NewPtrApiVersionsRequest()
+		req.ClientSoftwareName = "library"
+		req.ClientSoftwareVersion = version
+		ask[*kmsg.ApiVersionsResponse](c, req, 3)
+		ask[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 12)
+	}
+
+	if clients := r.history(uses.Query{View: uses.ByClient}); len(clients) != 1 || clients[0].Version != "1.0" {
+		t.Errorf("the clients are %+v", clients)
+	}
+}
+
 func TestRepeatedRowsAllocateNothing(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	topic := r.create("t", 1)
