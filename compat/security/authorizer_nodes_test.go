@@ -137,26 +137,54 @@ func TestAnonymousSuperUserKeepsAdministration(t *testing.T) {
 			b.Restart()
 		}
 		last := site.Of(t, s.Brokers[2]).Connect().SeedBrokers()[0]
-		awaitResult := func(want error) {
-			s.Eventually(func() error {
-				req := kmsg.NewPtrCreateTopicsRequest()
-				req.ValidateOnly = true
-				req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: 1, ReplicationFactor: 1}}
-				resp, err := req.RequestWith(t.Context(), last)
-				if err != nil {
-					return err
-				}
-				if got := kerr.ErrorForCode(resp.Topics[0].ErrorCode); !errors.Is(got, want) {
-					return fmt.Errorf("the last broker responds with error code %d", resp.Topics[0].ErrorCode)
-				}
-				return nil
-			})
-		}
 
 		turnOn(s.Brokers[0], "User:admin;User:ANONYMOUS")
 		turnOn(s.Brokers[1], "User:admin")
-		awaitResult(kerr.TopicAuthorizationFailed)
+		awaitCreation(s, last, kerr.TopicAuthorizationFailed)
 		turnOn(s.Brokers[1], "User:admin;User:ANONYMOUS")
-		awaitResult(nil)
+		awaitCreation(s, last, nil)
+	})
+}
+
+// A block outranks super.users, also on a broker that ignores the ACLs.
+func TestBlockedAnonymousSuperUserCannotAdminister(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.New(t, 3, cluster.Options{Overrides: []string{
+			secretFile(t, "only"), withAuthorizer, "super.users=User:admin;User:ANONYMOUS", "sasl.enabled.mechanisms=SCRAM-SHA-256",
+		}})
+		admin := s.With("--user=admin", "--password-file="+tlsFile(t, "admin-pass"), "--sasl-mechanism=SCRAM-SHA-256")
+		for _, b := range s.Brokers {
+			admin.Bootstrap = cluster.FreeAddress(t)
+			b.Override("listeners=PLAINTEXT://" + b.Address() + ",SASL_PLAINTEXT://" + admin.Bootstrap)
+		}
+		s.Start()
+		s.Sluice("user create admin", "admin-pass")
+		admin.Await("admin", "user list")
+
+		ignoring := s.Brokers[0]
+		ignoring.Override(emptyAuthorizer)
+		ignoring.Restart()
+		anonymous := site.Of(t, ignoring).Connect().SeedBrokers()[0]
+		awaitCreation(s, anonymous, nil)
+		admin.Sluice("user block ANONYMOUS --yes")
+		awaitCreation(s, anonymous, kerr.TopicAuthorizationFailed)
+	})
+}
+
+// awaitCreation waits until a broker has this result for the creation of a topic.
+func awaitCreation(s *site.Site, broker *kgo.Broker, want error) {
+	s.T.Helper()
+	s.Eventually(func() error {
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.ValidateOnly = true
+		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: 1, ReplicationFactor: 1}}
+		resp, err := req.RequestWith(s.T.Context(), broker)
+		if err != nil {
+			return err
+		}
+		if got := kerr.ErrorForCode(resp.Topics[0].ErrorCode); !errors.Is(got, want) {
+			return fmt.Errorf("the broker responds with error code %d", resp.Topics[0].ErrorCode)
+		}
+		return nil
 	})
 }

@@ -47,11 +47,11 @@ func (n Nodes) enforcer() *meta.Node {
 	return nil
 }
 
-// trustsAnonymous reports whether the principal is the anonymous user, and a super user of every other node with an authorizer.
-// The clients of an open port then keep their access during the rolling restart that turns the authorizer on or off.
+// trustsAnonymous reports whether the principal is the anonymous user, not blocked, and a super user of every other node with an
+// authorizer. The clients of an open port then keep their access during the rolling restart that turns the authorizer on or off.
 func (n Nodes) trustsAnonymous(principal acl.Principal) bool {
 	name := authn.Anonymous.String()
-	if principal.String() != name || n.enforcer() == nil {
+	if principal.String() != name || n.enforcer() == nil || n.Image.ACLs().Blocked(name) != nil {
 		return false
 	}
 
