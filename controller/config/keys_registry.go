@@ -14,7 +14,7 @@ var registryKeys = []Key{
 	{
 		Name: RegistryURLKey, Type: String, Default: "", Ours: true,
 		Doc: "The URL at which the sluice command reaches this broker's schema registry. If it is empty, DescribeConfigs reports " +
-			"the URL of the first listener, and to a client with TLS that of the first HTTPS listener.",
+			"the URL of the first listener, and to a client with TLS that of an HTTPS listener on the same host.",
 	},
 	{
 		Name: RegistryFollowKey, Type: String, Default: "", Ours: true, Update: Anywhere, FeatureLevel: 6,

@@ -13,13 +13,15 @@ import (
 )
 
 // registryURL returns the advertised URL of the schema registry, or that of its first listener as a client reaches it.
-// A client with TLS gets the first HTTPS listener, if there is one, because another may take no login.
+// A client with TLS gets an HTTPS listener, because another may take no login, unless that is bound to a different address.
 func (b *Broker) registryURL(c *server.Conn) string {
 	if set := b.Config.Static().Get(config.RegistryURLKey); set != "" || len(b.RegistryURLs) == 0 || c == nil {
 		return set
 	}
 	u := b.RegistryURLs[0]
-	secured := slices.IndexFunc(b.RegistryURLs, func(u url.URL) bool { return u.Scheme == "https" })
+	secured := slices.IndexFunc(b.RegistryURLs, func(other url.URL) bool {
+		return other.Scheme == "https" && (other.Hostname() == "" || other.Hostname() == u.Hostname())
+	})
 	if secured > 0 && c.TLS() != nil {
 		u = b.RegistryURLs[secured]
 	}
