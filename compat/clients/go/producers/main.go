@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"log"
 	"os"
 	"strings"
 	"time"
@@ -30,7 +29,8 @@ func main() {
 		if producers[topic] == nil {
 			var err error
 			if producers[topic], err = connect(os.Args[2]); err != nil {
-				log.Fatal(err)
+				fmt.Fprintln(os.Stderr, err)
+				os.Exit(1)
 			}
 		}
 
@@ -46,7 +46,7 @@ func main() {
 		for _, result := range results {
 			outcome := "ok"
 			if err := <-result; err != nil {
-				log.Println(topic, err)
+				fmt.Fprintln(os.Stderr, topic, err)
 				outcome = "failed"
 			}
 			outcomes = append(outcomes, outcome)
