@@ -108,15 +108,16 @@ func TestChartSecuresRunningPods(t *testing.T) {
 }
 
 // shopScript writes a numbered record and a schema in each round, until the file $1 exists. $2 and $3 are the options of kcat and curl.
+// Without -E, kcat exits if its first connection meets a killed broker, which librdkafka retries. A failed delivery still ends it.
 const shopScript = `n=0
 until [ -e "$1" ]; do
   n=$((n + 1))
-  echo "$1-$n" | kcat -q -P -t orders -X enable.idempotence=true $2 || exit
+  echo "$1-$n." | kcat -q -E -P -t orders -X enable.idempotence=true $2 || exit
   until curl -fsS -o /dev/null -m 10 --retry 30 --retry-delay 1 -H 'Content-Type: application/json' \
     -d '{"schema": "\"string\""}' $3/subjects/orders-value/versions; do
     case $? in 7 | 35 | 52 | 56) sleep 1 ;; *) exit 1 ;; esac # The connection has failed, as during a restart.
   done
-  echo "sent $1-$n"
+  echo "sent $1-$n."
   sleep 0.5
 done`
 
@@ -233,7 +234,8 @@ func TestKubernetesSecuresARunningRelease(t *testing.T) {
 	})
 
 	s.whileSending(false, func() {
-		contains(t, s.exec("sluice acl delete --principal alice --yes", ""), "orders")
+		contains(t, s.exec("sluice acl list --principal alice", ""), "orders")
+		s.exec("sluice acl delete --principal alice --yes", "")
 		s.finish(s.helm("rollback", "sluice", "1"), true)
 	})
 	contains(t, s.exec("sluice consume orders -e", ""), s.sent...)
