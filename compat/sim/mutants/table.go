@@ -254,7 +254,7 @@ var mutants = append([]mutant{
 		worlds(9)},
 	{"records that a snapshot replaced count as overwritten", "replica/group/flush.go", "g.out.Dropped = true", "", outages(920565)},
 	{"a new producer may begin at any sequence", "log/producer/check.go", "b.BaseSequence != 0 && o.WholeHistory &&",
-		"b.BaseSequence < 0 && o.WholeHistory &&", detector{simulator, "TestShortLivedProducers", 0}},
+		"b.BaseSequence < 0 && o.WholeHistory &&", detector{simulator, "TestShortLivedProducers", 200}},
 	{"a guard survives a marker of a later epoch", "log/producer/check.go", "v.epoch == o.b.Epoch", "v.epoch <= o.b.Epoch",
 		direct("log/producer", "TestGuardSurvivesOnlyItsEpochsMarker")},
 	{"stale: a fenced producer's batch is recorded for verification", "log/producer/check.go", "b.Epoch < known.epoch {",
