@@ -56,9 +56,9 @@ func TestSettingsAndQuotasInBubble(t *testing.T) {
 		_, s := startThree(t, 1)
 		edit := s.get("/topics/t/settings/edit?setting=retention.ms")
 		edit.submit("value=soon").want(400)
-		edit.submit("value=7200000").want(200, "deleted permanently").submit().settles("7200000 2 h topic")
+		edit.submit("value=7200000").want(200, "deleted permanently").submit().settles("7200000 2h topic")
 		edit.submit("inherit=on").submit().want(200)
-		s.await("/topics/t/settings?q=retention.ms", "604800000 7 d default")
+		s.await("/topics/t/settings?q=retention.ms", "604800000 7d default")
 		s.post("/topics/t/settings/edit?setting=preallocate", "value=true").want(200, "preallocate has no effect")
 		s.post("/topics-new", "name=acked", "settings=retention.policy=acked\nretention.acked.groups=audit").
 			want(200, "deprecated for consumer groups").submit().want(200)

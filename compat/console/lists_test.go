@@ -46,7 +46,10 @@ func TestGroupListExplainsLagInBubble(t *testing.T) {
 		c.Must(reader.CommitRecords(t.Context(), reader.PollFetches(t.Context()).Records()...))
 		s.await("/groups?q=reader", "reader Stable", " 1 0")
 		list := s.await("/groups", "0 Stopped 50", "0 Stopped 41", "0 Explain 40", "0 Explain 39")
-		list.follow("Explain").want(200, "idle-10", "Stopped. The group has no members")
+		group := list.follow("Explain").want(200, "idle-10", "Stopped. The group has no members")
+		if offset, topic := group.link("10"), group.link("t"); offset != "/topics/t?from=offset&offset=10&partition=0" || topic != "/topics/t" {
+			t.Errorf("the committed offset links to %q, and the topic to %q", offset, topic)
+		}
 		s.await("/topics/t/groups", "0 Stopped 50")
 
 		s.await("/clients?routine=on", "group rebalanced", "topic created")

@@ -45,7 +45,7 @@ func TestInFlightRecordsInBubble(t *testing.T) {
 			t.Fatalf("acquired %d of %d records", len(held), jobs)
 		}
 
-		row := regexp.MustCompile(`payroll 0 7 1 </pre>.*? \S{22,} (\d+ s|1 min) payroll 0 8 1`)
+		row := regexp.MustCompile(`payroll 0 7 1 </pre>.*? \S{22,} (\d+s|1m) payroll 0 8 1`)
 		for _, b := range brokers { // Two of them do not lead the partition.
 			s := newVisitor(t, "http://"+b.HTTP())
 			s.logIn("admin", "secret")

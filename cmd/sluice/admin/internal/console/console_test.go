@@ -54,7 +54,7 @@ func TestLoginStaysOnTheSite(t *testing.T) {
 func TestFormats(t *testing.T) {
 	for _, c := range [][2]string{
 		{count(-123456), "-123,456"}, {count(1234567), "1,234,567"}, {size(999_960), "1 MB"}, {size(1540), "1.5 kB"},
-		{duration(604800000), "7 d"}, {duration(70_000), "1 min 10 s"}, {shorten("aé", 2), "a…"},
+		{duration(604800000), "7d"}, {duration(70_000), "1m10s"}, {shorten("aé", 2), "a…"},
 		{visible("é\n\x00\xff\u202e"), "é\n" + `\u0000\xff\u202e`}, {address("/p", "a", "", "b", "?&"), "/p?b=%3F%26"},
 	} {
 		if c[0] != c[1] {

@@ -72,7 +72,10 @@ func compact(v float64) string    { return scaled(v, "", "k", "M", "G") }
 func byteRate(v float64) string   { return size(int64(v)) + "/s" }
 func recordRate(v float64) string { return compact(v) + "/s" }
 
-func duration(ms int64) string { return wording.Millis(ms) }
+var shortUnits = strings.NewReplacer(" min", "m", " ", "")
+
+// duration rounds down to two units, and writes them as messages and forms do: "2m54s".
+func duration(ms int64) string { return shortUnits.Replace(wording.Millis(ms)) }
 
 func timestamp(ms int64) string {
 	if ms < 0 {

@@ -180,7 +180,7 @@ func groupDetail(r *request) (*page, error) {
 	t := newTable("Partitions", "Topic", "Partition", "Committed", "End", "Lag", "Time lag", "Member")
 	t.Empty = empty{"No offsets", "The group has no assignment and no committed offset."}
 	for _, l := range paginate(r, t, g.Partitions) {
-		t.add(unreadCell(l), number(digits(l.Partition)), knownOffset(l.Committed), knownOffset(l.End), lagCell(l, largest),
+		t.add(lagTopicCell(l), number(digits(l.Partition)), unreadCell(l), knownOffset(l.End), lagCell(l, largest),
 			number(optional(l.LagMs, duration)), long(cmp.Or(l.Member, absent)))
 	}
 	g.Explain(report, r.now)
@@ -232,7 +232,16 @@ func lagCell(l groups.Lag, largest int64) cell {
 
 // unreadCell links to the first record that a group has not read.
 func unreadCell(l groups.Lag) cell {
-	c := linked(l.Topic, address(topicURL(l.Topic), "from", "offset", "partition", digits(l.Partition), "offset", digits(max(l.Committed, 0))))
+	c := knownOffset(l.Committed)
+	if l.Committed < 0 {
+		c.Text = "none"
+	}
+	c.URL = address(topicURL(l.Topic), "from", "offset", "partition", digits(l.Partition), "offset", digits(max(l.Committed, 0)))
+	return c
+}
+
+func lagTopicCell(l groups.Lag) cell {
+	c := linked(l.Topic, topicURL(l.Topic))
 	if b := l.BlockedBy; b != nil {
 		c.Note = fmt.Sprintf("Open transaction %s at offset %d", b.TransactionalID, b.Offset)
 	}

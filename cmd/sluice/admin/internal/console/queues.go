@@ -92,7 +92,7 @@ func queueDetail(r *request) (*page, error) {
 				live = q
 			}
 		}
-		t.add(unreadCell(l), number(digits(l.Partition)), knownOffset(l.Committed), lagCell(l, g.Lag), number(count(live.InFlight)),
+		t.add(lagTopicCell(l), number(digits(l.Partition)), unreadCell(l), lagCell(l, g.Lag), number(count(live.InFlight)),
 			number(count(live.Redeliveries)), number(count(live.DeadLetters)))
 	}
 	total := queueTotal(report, g.Name)
