@@ -57,7 +57,7 @@ func (j *Journal) begin(seq uint64) error {
 // rollAt returns the size at which a file ends that begins with a checkpoint of n bytes. Records arrive in proportion to
 // the state, so the file of a small broker need not grow for days.
 func (o Options) rollAt(n int64) int64 {
-	const checkpointsPerFile = 256
+	const checkpointsPerFile = 32
 	usual := max(checkpointsPerFile*n, 2*o.ExtendBytes)
 	return max(min(usual, o.FileBytes), 2*n)
 }
