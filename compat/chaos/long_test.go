@@ -19,7 +19,7 @@ var quickExpirations = []string{
 	"offsets.retention.minutes=5", "offsets.retention.check.interval.ms=10000", "producer.id.expiration.ms=300000",
 	"transactional.id.expiration.ms=300000", "transaction.remove.expired.transaction.cleanup.interval.ms=10000",
 	"transaction.state.log.segment.bytes=65536", "log.cleaner.delete.retention.ms=300000",
-	"metadata.log.max.snapshot.interval.ms=300000", "sluice.client.history.enable=false",
+	"metadata.log.max.snapshot.interval.ms=300000", "log.roll.ms=300000", "sluice.client.history.enable=false",
 }
 
 // TestLongRun never restarts one of three brokers, while topics, groups and transactional ids come and go. Its memory,

@@ -182,7 +182,8 @@ func (w *world) topics() []history.Place {
 		w.t.Fatal(err)
 	}
 	defer cl.Close()
-	if _, err := kadm.NewClient(cl).CreateTopic(w.t.Context(), partitions, 3, nil, lasting); err != nil {
+	weekly := map[string]*string{"segment.ms": new("604800000")} // whatever the brokers' default, since it keeps every segment
+	if _, err := kadm.NewClient(cl).CreateTopic(w.t.Context(), partitions, 3, weekly, lasting); err != nil {
 		w.t.Fatal(err)
 	}
 	var places []history.Place
