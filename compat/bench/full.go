@@ -30,7 +30,7 @@ type shape struct {
 	activeBytes        int64
 }
 
-// shapeOf scales the broker of docs/operate/sizing.md. Its sealed segments are small, and its active ones partly filled.
+// shapeOf scales a broker with 33 TB. Its sealed segments are small, and its active ones partly filled.
 func (s settings) shapeOf(size float64) shape {
 	return shape{partitions: max(int(2000*size), 1), sealed: int(33_000 * size), activeBytes: int64(s.volume.gigabytes * 1e9 * size)}
 }
