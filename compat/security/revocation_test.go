@@ -197,7 +197,7 @@ func (h *holder) lose() {
 
 // cellsOfManual returns a holder for each cell. A group in super.users has one more in the columns that apply to it.
 func cellsOfManual(s signOnSite, source *site.Site) (all []*holder) {
-	manual, err := os.ReadFile("../../docs/security/revocation.md")
+	manual, err := os.ReadFile("../../docs/contributing/security.md")
 	s.Must(err)
 	rows := 0
 	for line := range strings.Lines(string(manual)) {
