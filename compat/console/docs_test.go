@@ -21,6 +21,7 @@ func TestManual(t *testing.T) {
 	s.get("/docs/bakup").want(404, `did you mean "backup"?`)
 	s.get("/docs/..%2Fx.svg").want(404)
 	s.post("/docs").want(405)
+	s.get("/docs?q=broker+%3Cxyzzy%3E").want(200, "No page has", "Excerpt").lacks("<xyzzy>")
 	s.get("/docs?q=%3Cscript%3Ealert(1)").want(200, "No matches").lacks("<script>alert")
 	images := regexp.MustCompile(`<img src="([^"]*)" alt="[^"]`)
 	pages := map[string]document{}

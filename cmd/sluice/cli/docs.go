@@ -73,12 +73,15 @@ func (e *env) printPage(name string) error {
 }
 
 func (e *env) searchDocs(form, query string) error {
-	matches, err := manual.Search(query)
+	matches, absent, err := manual.Search(query)
 	if err != nil {
 		return err
 	}
 	if len(matches) == 0 {
 		return failf(exitNotFound, "no page of the manual matches %q; try other words", query)
+	}
+	for _, word := range absent {
+		e.warn("no page of the manual has the word %q, so these pages match only the others", word)
 	}
 	name := func(m manual.Match) string { return m.Name }
 	return show(e, form, listing[manual.Match]{name: name, columns: []column[manual.Match]{

@@ -48,7 +48,10 @@ func manualIndex(r *request) (*page, error) {
 	if query != "" {
 		t := newTable("", "Page", "Section", "Excerpt")
 		t.Empty = empty{"No matches", "Try other words."}
-		matches, err := manual.Search(query)
+		matches, absent, err := manual.Search(query)
+		if len(matches) > 0 && len(absent) > 0 {
+			p.add(notice{warn, "These pages match only some of the words.", "No page has: " + strings.Join(absent, ", ")})
+		}
 		for _, m := range matches {
 			t.add(linked(m.Title, "/docs/"+m.Name), long(m.Section), long(m.Excerpt))
 		}

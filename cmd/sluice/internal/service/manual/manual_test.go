@@ -47,7 +47,7 @@ func TestSearch(t *testing.T) {
 		"backup": "backup-and-migration/backup", "retention": "develop/topics", "monitoring": "operate/monitor", "TLS": "security/tls",
 		"add broker": "operate/maintain", "compaction": "develop/topics", "dead letter": "develop/queues", "socket.send.buffer.bytes": "reference/",
 	} {
-		matches, err := Search(query)
+		matches, _, err := Search(query)
 		if len(matches) == 0 || !strings.HasPrefix(matches[0].Name, want) {
 			t.Errorf("Search(%q) = %v, %v; want %s first", query, matches, err, want)
 		}
@@ -58,7 +58,7 @@ func TestSearch(t *testing.T) {
 		}
 	}
 	for _, query := range []string{" ", strings.Repeat("a ", maxWords+1)} {
-		if _, err := Search(query); service.KindOf(err) != service.Invalid {
+		if _, _, err := Search(query); service.KindOf(err) != service.Invalid {
 			t.Errorf("Search(%q): %v, want invalid", query, err)
 		}
 	}
@@ -80,7 +80,7 @@ func TestChangelog(t *testing.T) {
 			t.Errorf("%s lacks %q: %v", name, want, err)
 		}
 	}
-	matches, err := Search("recovery below level 5")
+	matches, _, err := Search("recovery below level 5")
 	if err != nil || slices.ContainsFunc(matches, func(m Match) bool { return m.Name == changelogName }) {
 		t.Errorf("the search lists the changelog: %v, %v", matches, err)
 	}

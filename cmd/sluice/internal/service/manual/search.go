@@ -72,11 +72,12 @@ var (
 )
 
 // Search returns the pages that have words of the query, the best match first. It leaves out the pages for contributors,
-// and the changelog, which describes earlier releases.
-func Search(query string) (matches []Match, err error) {
+// and the changelog, which describes earlier releases. It also returns the words that no page has, not even as a synonym:
+// the matches say nothing about those.
+func Search(query string) (matches []Match, absent []string, err error) {
 	words := strings.Fields(strings.ToLower(query))
 	if len(words) == 0 || len(words) > maxWords {
-		return nil, service.Errorf(service.Invalid, "a search needs 1 to %d words, and has %d", maxWords, len(words))
+		return nil, nil, service.Errorf(service.Invalid, "a search needs 1 to %d words, and has %d", maxWords, len(words))
 	}
 	pages, err := Pages()
 	pages = slices.DeleteFunc(pages, func(p Page) bool { return strings.HasPrefix(p.Name, "contributing/") || p.Name == changelogName })
@@ -84,7 +85,7 @@ func Search(query string) (matches []Match, err error) {
 	for i, p := range pages {
 		_, text, err := p.source()
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		parts[i] = sections(comment.ReplaceAllString(text, ""))
 		for j, s := range parts[i] {
@@ -92,7 +93,7 @@ func Search(query string) (matches []Match, err error) {
 			parts[i][j].prose = program.ReplaceAllString(parts[i][j].lower, "")
 		}
 	}
-	terms := weigh(words, slices.Concat(parts...))
+	terms, absent := weigh(words, slices.Concat(parts...))
 	for i, p := range pages {
 		if m := p.match(parts[i], terms); m.score > 0 {
 			matches = append(matches, m)
@@ -100,16 +101,17 @@ func Search(query string) (matches []Match, err error) {
 	}
 	slices.SortStableFunc(matches, func(a, b Match) int { return cmp.Compare(b.score, a.score) })
 	first := min(len(matches), maxPartial)
-	return append(matches[:first], slices.DeleteFunc(matches[first:], func(m Match) bool { return !m.complete })...), err
+	return append(matches[:first], slices.DeleteFunc(matches[first:], func(m Match) bool { return !m.complete })...), absent, err
 }
 
-// weigh returns the terms of a query, each with its inverse document frequency.
-func weigh(words []string, all []section) (terms []term) {
+// weigh returns the terms of a query, each with its inverse document frequency, and the words that no section has.
+func weigh(words []string, all []section) (terms []term, absent []string) {
 	if rest := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return slices.Contains(fillers, w) }); len(rest) > 0 {
 		words = rest
 	}
 	for _, word := range words {
-		t, found := term{stems: []string{stem(cmp.Or(strings.Trim(word, `?!.,;:"'`), word))}}, 1.0
+		word = cmp.Or(strings.Trim(word, `?!.,;:"'`), word)
+		t, found := term{stems: []string{stem(word)}}, 0.0
 		for _, row := range synonyms {
 			if from, to, _ := strings.Cut(row, ":"); slices.ContainsFunc(strings.Fields(from), func(w string) bool { return count(w, t.stems[0]) > 0 }) {
 				for _, w := range strings.Fields(to) {
@@ -122,10 +124,13 @@ func weigh(words []string, all []section) (terms []term) {
 		for _, s := range all {
 			found += min(t.count(s.lower), 1)
 		}
-		t.weight = math.Log(1 + float64(len(all))/found)
+		if found == 0 && !slices.Contains(absent, word) {
+			absent = append(absent, word)
+		}
+		t.weight = math.Log(1 + float64(len(all))/(1+found))
 		terms = append(terms, t)
 	}
-	return terms
+	return terms, absent
 }
 
 func stem(word string) string {

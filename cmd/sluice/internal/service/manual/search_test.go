@@ -27,7 +27,7 @@ func askQuestions(t *testing.T, set string) {
 			continue
 		}
 		row := strings.Split(line, "|")
-		matches, err := Search(row[1])
+		matches, _, err := Search(row[1])
 		var names []string
 		for _, m := range matches[:min(len(matches), 3)] {
 			names = append(names, m.Name)
@@ -72,8 +72,11 @@ func TestCommonQuestions(t *testing.T) {
 		"rename a topic":              "develop/topics#rename-a-topic",
 		"can I run two brokers":       "start/concepts#can-i-run-two-brokers",
 		"turn off fsync to go faster": "operate/sizing#turn-off-fsync-for-faster-writes",
+
+		"does Debezium work":         "develop/clients#kafka-connect-and-debezium",
+		"how do I run Kafka Connect": "develop/clients#kafka-connect-and-debezium",
 	} {
-		matches, err := Search(question)
+		matches, _, err := Search(question)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -90,7 +93,7 @@ func TestCommonQuestions(t *testing.T) {
 
 func TestSearchIgnoresComments(t *testing.T) {
 	for _, query := range []string{"runs until stopped", "not run", "begin end"} {
-		matches, err := Search(query)
+		matches, _, err := Search(query)
 		if err != nil || len(matches) == 0 {
 			t.Fatalf("Search(%q) = %v, %v", query, matches, err)
 		}
@@ -112,15 +115,29 @@ func TestStem(t *testing.T) {
 }
 
 func TestPartialMatches(t *testing.T) {
-	if matches, err := Search("broker xyzzy"); len(matches) != maxPartial {
+	if matches, _, err := Search("broker xyzzy"); len(matches) != maxPartial {
 		t.Errorf("got %d partial matches, %v; want %d", len(matches), err, maxPartial)
 	}
-	if matches, err := Search("broker"); len(matches) <= maxPartial {
+	if matches, _, err := Search("broker"); len(matches) <= maxPartial {
 		t.Errorf("got only %d complete matches, %v", len(matches), err)
 	}
 	for _, query := range []string{"xyzzy", "how do I xyzzy?", "<script>alert(1)", "???", "\xff"} {
-		if matches, err := Search(query); len(matches) > 0 || err != nil {
+		if matches, _, err := Search(query); len(matches) > 0 || err != nil {
 			t.Errorf("Search(%q) = %v, %v; want nothing", query, matches, err)
+		}
+	}
+}
+
+func TestAbsentWords(t *testing.T) {
+	for query, want := range map[string][]string{
+		"does Xyzzy work?":         {"xyzzy"},
+		"xyzzy broker plugh xyzzy": {"xyzzy", "plugh"},
+		"does Debezium work":       nil,
+		"wipe my brokers":          nil, // A synonym or another ending counts.
+	} {
+		matches, absent, err := Search(query)
+		if len(matches) == 0 || !slices.Equal(absent, want) {
+			t.Errorf("Search(%q) has %d matches and lacks %q, %v; want it to lack %q", query, len(matches), absent, err, want)
 		}
 	}
 }
@@ -180,7 +197,7 @@ func TestDeletedTopic(t *testing.T) {
 		"I deleted a topic", "I deleted a topic by mistake, can I get it back", "undo topic delete", "recover a deleted topic",
 		"undelete topic", "accidentally deleted a topic", "trimmed a topic by mistake",
 	} {
-		matches, err := Search(question)
+		matches, _, err := Search(question)
 		if len(matches) == 0 || matches[0].Name != "backup-and-migration/backup" || !strings.HasPrefix(matches[0].Section, "I deleted") {
 			t.Errorf("%q finds %+v, %v", question, matches[:min(len(matches), 1)], err)
 		}
