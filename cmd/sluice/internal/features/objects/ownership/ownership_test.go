@@ -44,6 +44,8 @@ type cluster struct {
 	nodes    []*Service
 	// intervals are the owner intervals of the nodes, if not the default.
 	intervals []time.Duration
+	// committed runs between a commit and its reply.
+	committed atomic.Pointer[func()]
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -87,7 +89,14 @@ func (c *cluster) start(store bucket.Store) *cluster {
 		}
 		c.nodes = append(c.nodes, Start(NewGuard(store, bubbleClock{clock.System}), Options{
 			Settings: settings, Clock: bubbleClock{clock.System}, Logger: slog.New(slog.DiscardHandler), Image: c.image.Load,
-			Submit:   func(cmd meta.Command, reply func(meta.Result, error)) { <-started; reply(c.do(cmd)) },
+			Submit: func(cmd meta.Command, reply func(meta.Result, error)) {
+				<-started
+				result, err := c.do(cmd)
+				if hook := c.committed.Swap(nil); hook != nil {
+					(*hook)()
+				}
+				reply(result, err)
+			},
 			Active:   func() bool { return c.active.Load() == i },
 			Mounted:  c.mounted,
 			BackedUp: func(version int64) bool { return c.backedUp.Load() > version },
@@ -219,6 +228,20 @@ func TestOutagesDoNotLoseTheOwnership(t *testing.T) {
 		if got := c.nodes[0].Status(); !strings.Contains(got.Problem, "no controller renews") {
 			t.Errorf("without a controller: %+v", got)
 		}
+	})
+}
+
+func TestFormerControllerWritesNoDisplacedToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.intervals = slices.Repeat([]time.Duration{500 * time.Millisecond}, 3)
+		c.start(new(remotetest.Bucket)).after(5*time.Second, Owned)
+
+		c.committed.Store(new(func() { // as when its disk is full
+			c.active.Store(1)
+			time.Sleep(15 * time.Second)
+		}))
+		c.after(time.Minute, Owned)
 	})
 }
 

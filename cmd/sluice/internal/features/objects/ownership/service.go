@@ -173,6 +173,9 @@ func (s *Service) renew(ctx context.Context, r reading) (wrote bool, err error) 
 		s.o.Logger.Debug("failed to commit an ownership token", "error", err)
 		return false, nil
 	}
+	if !s.o.Active() { // Its successor's tokens may have displaced this one from the metadata, so it would look foreign.
+		return false, nil
+	}
 	if err = s.write(ctx, r, token, fence); errors.Is(err, errUnmounted) { // the next reading reports it
 		return false, nil
 	}
