@@ -43,19 +43,21 @@ func TestStoredACLsNeedAChoice(t *testing.T) {
 	}
 }
 
-func TestLintSeesStoredACLsOnBinary(t *testing.T) {
-	s := site.Start(t, 3, withAuthorizer, "super.users=User:ANONYMOUS", secretFile(t, "only"))
-	lint := "config lint --data " + s.Brokers[0].DataDir()
-	s.Sluice(protectPayroll)
-	s.Sluice(lint) // The other nodes have an authorizer, so this one would start.
+func TestLintSeesStoredACLs(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 3, withAuthorizer, "super.users=User:ANONYMOUS", secretFile(t, "only"))
+		lint := "config lint --data " + s.Brokers[0].DataDir()
+		s.Sluice(protectPayroll)
+		s.Sluice(lint) // The other nodes have an authorizer, so this one would start.
 
-	for _, b := range s.Brokers {
-		b.Override(emptyAuthorizer)
-	}
-	s.Start()
-	s.Healthy()
-	s.Expect(1, config.StandardAuthorizer, lint)
-	s.Sluice(lint + " --override " + emptyAuthorizer)
+		for _, b := range s.Brokers {
+			b.Override(emptyAuthorizer)
+		}
+		s.Start()
+		s.Healthy()
+		s.Expect(1, config.StandardAuthorizer, lint)
+		s.Sluice(lint + " --override " + emptyAuthorizer)
+	})
 }
 
 func TestHealthNoticesThatTheSettingWasRemoved(t *testing.T) {
