@@ -38,7 +38,7 @@ func TestSizingExample(t *testing.T) {
 	}
 
 	brokers := value(find("sizing.md", `The example needs (\d+) brokers`)[0][1])
-	for _, sum := range find("sizing.md", `\| ([\d. ×+/]+) = ([\d.]+)( \|)?`) {
+	for _, sum := range find("sizing.md", `[|:] ([\d. ×+/]+) = ([\d.]+)( \|)?`) {
 		result := value(sum[1])
 		if math.Abs(result-value(sum[2])) > 0.05 {
 			t.Errorf("%s is %.2f, not %s", sum[1], result, sum[2])
