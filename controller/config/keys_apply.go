@@ -4,7 +4,7 @@ package config
 var applyKeys = []Key{
 	{
 		Name: "sluice.apply.file", Type: String, Default: "", Ours: true,
-		Doc: "A YAML file of topics, queues, views, ACLs and quotas that the broker applies at each start, as sluice apply does.",
+		Doc: "A YAML file of topics, queues, views, ACLs and quotas, or a directory of them, applied at each start as by sluice apply.",
 	},
 	{
 		Name: "sluice.create.topics", Type: String, Default: "", Ours: true,

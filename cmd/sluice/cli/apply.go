@@ -19,9 +19,9 @@ func (e *env) applyCommand() *cobra.Command {
 	var form string
 	var dryRun, yes bool
 	cmd := &cobra.Command{
-		Use:   "apply -f FILE",
-		Short: "Create or update schemas, topics, queues, views, ACLs and quotas from a YAML file",
-		Long: `Validates the whole file, prints the difference and then applies it. It never deletes a resource or a setting, and
+		Use:   "apply -f FILE...",
+		Short: "Create or update schemas, topics, queues, views, ACLs and quotas from YAML files",
+		Long: `Validates all files, prints the difference and then applies it. It never deletes a resource or a setting, and
 it is safe to repeat. A setting that would delete stored records needs a confirmation.
 It reads Strimzi's KafkaTopic, and the ACLs and quotas of its KafkaUser. "sluice export" writes the native format:
 
@@ -40,16 +40,18 @@ It reads Strimzi's KafkaTopic, and the ACLs and quotas of its KafkaUser. "sluice
   schemas:
     - {subject: orders-value, file: order.avsc, compatibility: FULL}`,
 		Example: `  sluice apply -f cluster.yaml --dry-run
-  sluice apply -f cluster.yaml
+  sluice apply -f topics.yaml -f acls.yaml
+  sluice apply -f manifests/
   kubectl get kafkatopics,kafkausers -o yaml | sluice apply -f -
   sluice export -b old:9092 | sluice apply -f -`,
-		Args:        cobra.NoArgs,
+		Args:        cobra.ArbitraryArgs,
 		Annotations: map[string]string{clientVerb: "yes"},
-		RunE: func(*cobra.Command, []string) error {
-			if len(paths) != 1 {
-				return usagef("give one file with -f, or -f - for standard input")
+		RunE: func(_ *cobra.Command, more []string) error {
+			// A shell expands -f *.yaml to further arguments. After several -f, their order would be unknown.
+			if len(paths) == 0 || (len(paths) > 1 && len(more) > 0) {
+				return usagef("give each file or directory with -f, or -f - for standard input")
 			}
-			f, err := e.readManifest(paths[0])
+			f, err := e.readManifest(slices.Concat(paths, more))
 			if err != nil {
 				return err
 			}
@@ -59,18 +61,26 @@ It reads Strimzi's KafkaTopic, and the ACLs and quotas of its KafkaUser. "sluice
 			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.apply(ctx, c, f, form, dryRun, yes) })
 		},
 	}
-	cmd.Flags().StringArrayVarP(&paths, "file", "f", nil, "YAML `file`, or - for standard input")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the file and print the difference without changing anything")
+	cmd.Flags().StringArrayVarP(&paths, "file", "f", nil, "YAML `file`, a directory of them, or - for standard input; can be repeated")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the files and print the difference without changing anything")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt for settings that delete records")
 	outputFlag(cmd, &form, formTable)
 	return cmd
 }
 
-func (e *env) readManifest(path string) (*manifest.File, error) {
-	if path == "-" {
-		return manifest.Parse("standard input", e.stdin)
+func (e *env) readManifest(paths []string) (*manifest.File, error) {
+	var l manifest.Loader
+	for i, path := range paths {
+		switch {
+		case path != "-":
+			l.Path(path)
+		case slices.Index(paths, "-") < i:
+			return nil, usagef("standard input can be read only once")
+		default:
+			l.Stream("standard input", e.stdin)
+		}
 	}
-	return manifest.Load(path)
+	return l.File()
 }
 
 func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form string, dryRun, yes bool) error {

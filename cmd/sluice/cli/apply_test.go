@@ -215,3 +215,42 @@ func TestApplyAtStart(t *testing.T) {
 		f.failsWith("serve --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners=", exitUsage, `KAFKA_CREATE_TOPICS: "a:one:1" is not`)
 	})
 }
+
+func TestApplySeveralFiles(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f, dir := startWithACLs(t), t.TempDir()
+		write := func(name, text string) string {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return filepath.Join(dir, name)
+		}
+		const acl = "\nacls: [{principal: shop, topic: orders, operations: Write}]"
+		views := write("a.yaml", `views: [{name: eu, source: orders, filter: "key = 'eu'"}]`+acl)
+		topics := write("b.yaml", "topics: [{name: orders}]"+acl)
+
+		empty := f.ok("", "export")
+		for _, bad := range []string{"topics: [", "topics: [{name: orders}]", "topics: [{name: big, replicas: 3}]"} {
+			write("c.yaml", bad)
+			if r := f.run("", "apply", "-f", dir); r.code == 0 || !strings.Contains(r.errOut, "c.yaml: line") || f.ok("", "export") != empty {
+				t.Fatalf("with %q, apply must name the file and change nothing; exit %d: %s", bad, r.code, r.errOut)
+			}
+		}
+
+		write("c.yaml", "topics: [{name: third}]")
+		out := f.ok("topics: [{name: piped}]", "apply", "-f", dir, "-f", "-")
+		for _, name := range []string{" eu ", " orders ", " third ", " piped ", "User:shop"} {
+			if !strings.Contains(out, name) || strings.Count(out, "User:shop") != 1 {
+				t.Errorf("want %q, and the ACL once:\n%s", name, out)
+			}
+		}
+		if r := f.run("", "apply", "-f", views, topics); r.code != 0 || !strings.Contains(r.out+r.errOut, "no changes") {
+			t.Errorf("an expanded pattern exits with %d: %s%s", r.code, r.out, r.errOut)
+		}
+		for _, line := range []string{"apply -f - -f -", "apply " + views, "apply -f - -f " + views + " " + topics} {
+			if r := f.run("", words(line)...); r.code != exitUsage {
+				t.Errorf("%s exits with %d: %s", line, r.code, r.errOut)
+			}
+		}
+	})
+}

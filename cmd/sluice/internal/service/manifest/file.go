@@ -93,6 +93,14 @@ func (p place) wrap(err error) error {
 	return fmt.Errorf("%s: line %d: %w", p.file, p.line, err)
 }
 
+// seenFrom names the place in an error about another one.
+func (p place) seenFrom(other place) string {
+	if p.file == other.file {
+		return fmt.Sprint("line ", p.line)
+	}
+	return fmt.Sprintf("line %d of %s", p.line, p.file)
+}
+
 func (p place) invalid(format string, args ...any) error {
 	return p.wrap(service.Errorf(service.Invalid, format, args...))
 }
@@ -162,7 +170,7 @@ func (f *File) checkNames() error {
 		case meta.IsInternal(t.Name) || t.Name == meta.ClusterMetadata || t.Name == meta.SchemasTopic:
 			errs = append(errs, t.at.invalid("%s is an internal topic", t.Name))
 		case ok && other.Name == t.Name:
-			errs = append(errs, t.at.invalid("%s is also declared in line %d", t.Name, other.at.line))
+			errs = append(errs, t.at.invalid("%s is also declared in %s", t.Name, other.at.seenFrom(t.at)))
 		case ok:
 			errs = append(errs, t.at.invalid("%s collides with %s, because '.' and '_' count as the same character", t.Name, other.Name))
 		}

@@ -2,75 +2,40 @@ package manifest
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"math"
-	"os"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quota"
-	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
 
-// Load parses the file at a path.
-func Load(path string) (*File, error) {
-	in, err := os.Open(path)
-	if err != nil {
-		return nil, service.Errorf(service.NotFound, "%w", err)
-	}
-	defer in.Close()
-	return Parse(path, in)
-}
-
-// Parse reads all YAML documents of a stream. Its errors start with name and the line.
-func Parse(name string, in io.Reader) (*File, error) {
-	whole := place{file: name}
-	text, err := textfile.Read(in, textfile.MaxBytes)
-	if err != nil {
-		return nil, whole.invalid("%v", err)
-	}
-	data := []byte(text)
-	f, err := parse(name, data)
-	if err != nil {
-		return nil, cmp.Or(otherFormat(whole, data), err)
-	}
-	f.doubt()
-	return f, f.checkNames()
-}
-
-func parse(name string, data []byte) (*File, error) {
-	f, r, sections := &File{}, &reader{file: name}, 0
+// documents adds all YAML documents of a file to f. It returns the number of sections that it has read.
+func (r *reader) documents(f *File, name string, data []byte) (sections int) {
+	r.file = name
+	before := len(r.errs)
 	for decoder := yaml.NewDecoder(bytes.NewReader(data)); !r.stopped(); {
 		var document yaml.Node
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return nil, syntaxError(name, data, err)
+			r.errs = append(r.errs[:before], syntaxError(name, data, err))
+			break
 		}
 		for _, root := range document.Content {
 			sections += r.document(f, root)
 		}
 	}
-	if len(r.errs) > 0 {
-		return nil, errors.Join(r.errs...)
-	}
-	if sections == 0 && len(f.Warnings) > 0 {
-		return nil, service.Errorf(service.Invalid, "%w", errors.Join(f.Warnings[:min(len(f.Warnings), maxErrors)]...))
-	} else if sections == 0 {
-		return nil, place{file: name}.invalid("the file is empty; expected some of %s", strings.Join(Sections, ", "))
-	}
-	return f, nil
+	return sections
 }
 
 func syntaxError(name string, data []byte, err error) error {
@@ -271,7 +236,7 @@ func (r *reader) addLimit(f *File, n *yaml.Node, fields map[string]field) {
 		r.failf(n, "a quota needs some of %s", strings.Join(kinds, ", "))
 	}
 	if i := slices.IndexFunc(f.quotas, func(other limit) bool { return other.Entity == l.Entity }); i >= 0 {
-		r.failf(n, "the quotas of %s are also declared in line %d", l.Entity, f.quotas[i].at.line)
+		r.failf(n, "the quotas of %s are also declared in %s", l.Entity, f.quotas[i].at.seenFrom(l.at))
 	}
 	if !r.stopped() {
 		f.quotas = append(f.quotas, l)

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -27,7 +28,7 @@ func TestSuggestionKeepsTextAsText(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := parse("suggestion", data)
+		f, err := Parse("suggestion", bytes.NewReader(data))
 		if err != nil || len(f.acls) != len(all) {
 			t.Fatalf("%q: %v\n%s", name, err, data)
 		}
