@@ -58,7 +58,7 @@ func (r *runner) readProgress(ctx context.Context, m *meta.Mirror) (barrier.Part
 		local, link := img.Topic(name), img.Mirrored(name)
 		copied := link != nil && link.Mirror == m.Name && local != nil && !local.IsView()
 		due := local == nil && !t.IsInternal && !meta.IsInternal(name) && pattern.MatchString(name) &&
-			!slices.ContainsFunc(here.Notes, func(n mirrors.Note) bool { return n.Topic == name }) // otherwise it is a gap
+			!slices.ContainsFunc(here.Notes, func(n mirrors.Note) bool { return n.Blocking && n.Topic == name }) // otherwise it is a gap
 		for n := 0; (copied || due) && n < len(t.Partitions); n++ {
 			listed = append(listed, kafkaproto.TopicPartition{Topic: name, Partition: int32(n)})
 		}

@@ -1,11 +1,13 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -91,9 +93,7 @@ func overridesFor(described []kmsg.DescribeConfigsResponseResourceConfig, defaul
 	for name, c := range all {
 		key, known := config.TopicKey(name)
 		explicit := c.Source == kmsg.ConfigSourceDynamicTopicConfig
-		// This cluster has its own bucket and racks, and the source must not lift a protection here.
-		local := config.IsTieringKey(name) || name == config.LeaderRacksKey || name == config.ProtectionKey
-		if known && (key.Inert || local) || !explicit && !all.follows(name, defaults[name]) {
+		if known && (key.Inert || isLocal(name)) || !explicit && !all.follows(name, defaults[name]) {
 			continue
 		}
 		switch value, err := config.CanonicalTopic(name, *c.Value); {
@@ -113,6 +113,32 @@ func overridesFor(described []kmsg.DescribeConfigsResponseResourceConfig, defaul
 	}
 	slices.Sort(unsupported)
 	return overrides, unsupported
+}
+
+// isLocal reports whether a setting is never copied: this cluster has its own bucket and racks, and the source must not lift a
+// protection here.
+func isLocal(name string) bool {
+	return config.IsTieringKey(name) || name == config.LeaderRacksKey || name == config.ProtectionKey
+}
+
+// droppedSettings describes the source's overrides that are left out on purpose, or returns "". It skips those whose value
+// the local topic has anyway.
+func droppedSettings(described []kmsg.DescribeConfigsResponseResourceConfig, defaults, own map[string]string) string {
+	var dropped []string
+	for name, c := range translate(described) {
+		key, known := config.TopicKey(name)
+		if !known || c.Source != kmsg.ConfigSourceDynamicTopicConfig || *c.Value == cmp.Or(own[name], defaults[name]) {
+			continue
+		}
+		switch {
+		case key.Inert:
+			dropped = append(dropped, fmt.Sprintf("%s=%.40s (no effect in Sluice)", name, *c.Value))
+		case isLocal(name):
+			dropped = append(dropped, fmt.Sprintf("%s=%.40s (each cluster has its own)", name, *c.Value))
+		}
+	}
+	slices.Sort(dropped)
+	return strings.Join(dropped, ", ")
 }
 
 // inSync reports whether a topic has the wanted overrides and no other copied ones.

@@ -55,6 +55,20 @@ func TestTopicSettingsFollow(t *testing.T) {
 	}
 }
 
+func TestDroppedSettingsAreNamed(t *testing.T) {
+	const unclean = "unclean.leader.election.enable"
+	defaults, own := map[string]string{unclean: "false"}, map[string]string{"remote.storage.enable": "true"}
+	for source, want := range map[string]string{
+		unclean + "=true sluice.leader.racks=a retention.ms=5": "sluice.leader.racks=a (each cluster has its own), " + unclean + "=true (no effect in Sluice)",
+		unclean + "=false remote.storage.enable=true":          "",
+		unclean + "~true vendor.validation=true":               "",
+	} {
+		if got := droppedSettings(described(kmsg.ConfigSourceDynamicTopicConfig, source), defaults, own); got != want {
+			t.Errorf("%s: got %q, want %q", source, got, want)
+		}
+	}
+}
+
 // The stored value is outside the bounds of both clusters, so copying it would fail and leave the default.
 func TestClampedGroupSettingIsCopiedAsItApplies(t *testing.T) {
 	source := described(kmsg.ConfigSourceGroupConfig, "share.delivery.count.limit=20")

@@ -148,7 +148,9 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 		}
 		overrides, unsupported := overridesFor(described.Configs, s.defaults, img.FeatureLevel())
 		var kept []string
+		var own map[string]string
 		if local := img.Topic(name); local != nil {
+			own = local.Config
 			kept = keepProtected(s.r.o.Config.Layers(), local.Config, img.Mirrored(name), overrides)
 		}
 		var ofAuthor notes
@@ -172,6 +174,9 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 		}
 		if len(kept) > 0 {
 			found.fail(gapTopicSettings, name, "", protectedError(kept))
+		}
+		if dropped := droppedSettings(described.Configs, s.defaults, own); dropped != "" {
+			found.warnf(name, "", "not copied: %s", dropped)
 		}
 	})...)
 }
