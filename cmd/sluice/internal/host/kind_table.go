@@ -6,9 +6,9 @@ var sections = []struct {
 	kinds []Kind
 }{
 	{"Nodes and replicas", []Kind{
-		{Name: "broker_fenced", Severity: Error, Readers: Public, Page: "operate/troubleshoot",
+		{Name: "broker_fenced", Severity: Error, Readers: Public, Page: "operate/maintain",
 			Cause:  "A broker is down, or the controller has fenced it.",
-			Remedy: "Restart it, or repair its network connection."},
+			Remedy: "Restart it, or repair its network connection. If its disk or machine is lost, [replace it](../operate/maintain.md#replace-a-dead-broker)."},
 		{Name: "broker_unreachable", Severity: Error, Readers: Public, Page: "operate/troubleshoot",
 			Cause:  "A broker does not respond to the command, or does not list its problems in time.",
 			Remedy: "Check the broker and its advertised address."},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/meta"
 )
 
 // Severity says whether a problem makes the cluster unhealthy.
@@ -70,8 +71,14 @@ func Merge(all []Problem) (merged []Problem) {
 	return merged
 }
 
-// compareNames puts orders/9 before orders/10.
+// compareNames puts orders/9 before orders/10, and internal topics last.
 func compareNames(a, b string) int {
+	if internal := meta.IsInternal(TopicOf(a)); internal != meta.IsInternal(TopicOf(b)) {
+		if internal {
+			return 1
+		}
+		return -1
+	}
 	return cmp.Or(cmp.Compare(TopicOf(a), TopicOf(b)), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 }
 

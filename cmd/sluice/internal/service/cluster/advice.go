@@ -84,10 +84,14 @@ func (v *View) brokerAdvice() []string {
 	} else if len(down) > 1 {
 		out = append(out, fmt.Sprintf("restart brokers %s with their data directories; they catch up automatically", joinIDs(down)))
 	}
+	hasMajority := 2*v.UpCount() > len(v.Brokers)
+	if v.Sluice && len(down) > 0 && hasMajority {
+		out = append(out, `if a broker's disk or machine is lost, see "Replace a dead broker" in "sluice docs operate/maintain"`)
+	}
 	if v.Controller < 0 && len(out) == 0 {
 		out = append(out, "check the network connections between the brokers; the controller needs a majority of its voters")
 	}
-	if v.Sluice && 2*v.UpCount() <= len(v.Brokers) && len(v.Where((*Partition).Leaderless)) > 0 {
+	if v.Sluice && !hasMajority && len(v.Where((*Partition).Leaderless)) > 0 {
 		out = append(out, `if a majority of the brokers is permanently lost, see "Quorum loss" in "sluice docs operate/recover"`)
 	}
 	return out
@@ -167,8 +171,8 @@ func (v *View) warnings() []Symptom {
 	}
 	for _, g := range v.groupBy(v.fragility) {
 		var topics []string
-		for _, p := range g.partitions {
-			topics = append(topics, p.Topic)
+		for _, name := range names(g.partitions) {
+			topics = append(topics, host.TopicOf(name))
 		}
 		topics = slices.Compact(topics)
 		add(fmt.Sprintf("%s cannot tolerate a broker failure (%s): %s", count(len(topics), "topic"), wording.SomeOf(topics), g.key),

@@ -346,10 +346,15 @@ func (r *HealthReport) addProblems(problems []groups.Problem) {
 
 func count(n int, noun string) string { return wording.Count(int64(n), noun) }
 
+// names lists the partitions of internal topics last, because a message has room only for the first few.
 func names(partitions []*Partition) []string {
-	out := make([]string, len(partitions))
-	for i, p := range partitions {
-		out[i] = p.String()
+	out := make([]string, 0, len(partitions))
+	for _, internal := range []bool{false, true} {
+		for _, p := range partitions {
+			if p.internal == internal {
+				out = append(out, p.String())
+			}
+		}
 	}
 	return out
 }

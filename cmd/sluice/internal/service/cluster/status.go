@@ -37,6 +37,16 @@ type BrokerStatus struct {
 	Leads      int    `json:"leads"`    // partitions
 	Replicas   int    `json:"replicas"` // of partitions, in sync or not
 	InSync     int    `json:"in_sync"`
+
+	silent bool // it did not respond
+}
+
+// Condition is State in the words of health: a fenced broker that does not respond is down.
+func (b BrokerStatus) Condition() string {
+	if b.State == Fenced && b.silent {
+		return Down
+	}
+	return b.State
 }
 
 // PartitionCounts counts partitions; the names are those of kafka-topics.sh.
@@ -76,7 +86,7 @@ func (v *View) status() StatusReport {
 		Controllers: v.Controllers}
 	for _, b := range v.Brokers {
 		row := BrokerStatus{ID: b.ID, Address: b.Address, Rack: b.Rack, State: b.State, Draining: b.Draining,
-			Controller: b.ID == v.Controller}
+			Controller: b.ID == v.Controller, silent: b.Problem != ""}
 		row.Replicas = v.ReplicaCount(b.ID)
 		row.Leads = len(v.Where(func(p *Partition) bool { return p.Leader == b.ID }))
 		row.InSync = len(v.Where(func(p *Partition) bool { return slices.Contains(p.InSync, b.ID) }))
