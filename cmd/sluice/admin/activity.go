@@ -30,21 +30,35 @@ func (s *Server) ClusterActivity(ctx context.Context, q activity.Query) activity
 	if c == nil {
 		return activity.Report{}
 	}
+	self := int32(c.Broker.NodeID)
 	var others []kafkaproto.NodeID
-	for _, n := range c.Broker.Controller.Image().Brokers() {
-		if n.ID != c.Broker.NodeID && !n.Fenced {
-			others = append(others, n.ID)
+	for _, id := range c.activeBrokers() {
+		if id != self {
+			others = append(others, kafkaproto.NodeID(id))
 		}
 	}
+
 	all := c.activity(q)
+	reports := map[int32]activity.Report{self: all}
 	for _, r := range methodActivity.CallAll(ctx, c.cluster, others, q) {
 		if r.Err != nil {
 			r.Value = activity.Report{Missing: []int32{int32(r.Node)}}
 		}
+		reports[int32(r.Node)] = r.Value
 		all.Add(r.Value)
 	}
+	all.Coverage = c.sampler.roster.Cover(q, reports)
 	all.KeepGroupThrottles()
 	return all
+}
+
+func (c *collector) activeBrokers() (ids []int32) {
+	for _, n := range c.Broker.Controller.Image().Brokers() {
+		if !n.Fenced {
+			ids = append(ids, int32(n.ID))
+		}
+	}
+	return ids
 }
 
 func (c *collector) activity(q activity.Query) activity.Report {

@@ -18,6 +18,7 @@ import (
 // the last query.
 type sampler struct {
 	history activity.History
+	roster  activity.Roster
 	commits commitSampler
 	stalls  stallSampler
 	queried atomic.Int64 // an activity.Slot
@@ -58,6 +59,7 @@ func (s *sampler) start(c *collector) {
 			if time.Since(s.sampledAt) < activity.Interval/2 {
 				continue // The previous sample was late, or the wall clock is slow. A rate would be a spike.
 			}
+			s.roster.Record(slot, c.activeBrokers())
 			s.history.Record(slot, s.rates(c.Broker, time.Now()))
 			if c.Groups != nil && (s.offsets <= maxIdleOffsets || slot%activity.Slots == 0 || slot-activity.Slot(s.queried.Load()) <= activity.Slots) {
 				s.history.Record(slot, c.lags(ctx, slot))

@@ -122,11 +122,29 @@ func (t *table) unlessEmpty() []block {
 type cell struct {
 	Text, URL, Note, Class string
 	Label                  string // replaces the table head on a phone
+	Doc                    markdown
 	Badges                 []badge
 	Links                  []link
 	Bar                    *bar
 	Spark                  *curve
 	Box                    *box
+}
+
+// markdown is a text of the manual, never of a user.
+type markdown string
+
+// textSpan is a part of a markdown text.
+type textSpan struct {
+	Text string
+	Code bool
+}
+
+// Spans splits the text at its backticks.
+func (m markdown) Spans() (all []textSpan) {
+	for i, text := range strings.Split(string(m), "`") {
+		all = append(all, textSpan{Text: text, Code: i%2 == 1})
+	}
+	return all
 }
 
 // box is a check box that is sent with a dialog's confirmation.

@@ -60,7 +60,7 @@ func brokerList(r *request) (*page, error) {
 	storage := newTable("Storage", "Broker", "Directory", "Logs", "Free", "Disk used")
 	storage.Empty = empty{"Disk usage is not available", "It needs the Describe permission on the cluster."}
 	for _, b := range status.Brokers {
-		state := badged(badge{b.State, cmp.Or(good.when(b.State == cluster.Up), bad)})
+		state := badged(badge{b.Condition(), cmp.Or(good.when(b.State == cluster.Up), bad)})
 		if b.Controller {
 			state.Badges = append(state.Badges, badge{"controller", info})
 		}

@@ -117,6 +117,15 @@ func trend(label string, values []float32) cell {
 	return c
 }
 
+// lagSeries returns a group's lag. The leaders of a queue each sample a part of its backlog.
+func lagSeries(report *activity.Report, group string) []float32 {
+	lag := report.GroupLag(group)
+	if slices.ContainsFunc(report.Queues, func(p activity.QueuePartition) bool { return p.Group == group }) {
+		return report.Coverage.Only(lag)
+	}
+	return lag
+}
+
 func throughputCharts(r *request, report *activity.Report, topic string) columns {
 	return columns{
 		newChart("Throughput", r.slot(), byteRate,

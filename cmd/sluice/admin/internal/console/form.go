@@ -30,6 +30,8 @@ const (
 )
 
 type field struct {
+	Doc markdown // shown like Help
+
 	Name, Label, Value   string
 	Example, Help        string
 	Type                 fieldType

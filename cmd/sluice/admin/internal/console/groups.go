@@ -97,7 +97,7 @@ func groupTable(r *request, all []groups.Group) *table {
 	for _, g := range shown {
 		t.add(linked(cmp.Or(g.Name, `""`), groupURL(g.Name)), badged(groupState(g.State)), text(strings.ToLower(g.Type)),
 			text("Broker "+digits(g.Coordinator)), number(optional(g.Members, count)), causes[g.Name],
-			trend(optional(g.Lag, count), report.GroupLag(g.Name)))
+			trend(optional(g.Lag, count), lagSeries(report, g.Name)))
 	}
 	return t
 }
@@ -190,8 +190,9 @@ func groupDetail(r *request) (*page, error) {
 		{Label: "Members", Value: count(len(g.Members)), Note: g.Protocol}, lag,
 		{Label: "Time lag", Value: optional(oldest, duration), Note: "age of the oldest unread record"},
 	}, progressStats(r, g, progress), columns{
-		newChart("Lag", r.slot(), compact, series{"Records", report.GroupLag(g.Name)}),
-		newChart("Rates", r.slot(), recordRate, series{"Produced", progress.ProducedSeries}, series{"Consumed", progress.ConsumedSeries}),
+		newChart("Lag", r.slot(), compact, series{"Records", lagSeries(report, g.Name)}),
+		newChart("Rates", r.slot(), recordRate, series{"Produced", report.Coverage.Only(progress.ProducedSeries)},
+			series{"Consumed", progress.ConsumedSeries}),
 	}, t, memberTable(r, g)).add(rebalanceTable(g).unlessEmpty()...), nil
 }
 

@@ -62,7 +62,7 @@ func roundTripCell(all []activity.RoundTrip) cell {
 		return number(absent)
 	}
 	longest := slices.MaxFunc(all, func(a, b activity.RoundTrip) int { return cmp.Compare(a.Ms, b.Ms) })
-	return number(fmt.Sprintf("%s to %d", longest.Text(), longest.Node))
+	return number(fmt.Sprintf("%s to broker %d", longest.Text(), longest.Node))
 }
 
 func latencyCell(ms float64, samples int64) cell {

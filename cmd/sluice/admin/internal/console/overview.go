@@ -40,7 +40,7 @@ func overview(r *request) (*page, error) {
 		busiest.add(linked(name, topicURL(name)), trend(latest(rate, byteRate), rate))
 	}
 	for _, name := range q.Groups {
-		lag := report.GroupLag(name)
+		lag := lagSeries(report, name)
 		behind.add(linked(name, groupURL(name)), trend(latest(lag, compact), lag))
 	}
 	return p.add(columns{busiest, behind}).add(openListeners(health.Open)...), nil

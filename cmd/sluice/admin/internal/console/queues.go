@@ -57,7 +57,7 @@ func queueList(r *request) (*page, error) {
 			state.Badges = append(state.Badges, badge{"Stuck", bad})
 		}
 		t.add(linked(q.Name, queueURL(q.Name)), state, letters, number(count(total.InFlight)),
-			number(optional(q.PendingDeadLetters, count)), trend(optional(q.Lag, count), report.GroupLag(q.Name)))
+			number(optional(q.PendingDeadLetters, count)), trend(optional(q.Lag, count), lagSeries(report, q.Name)))
 	}
 	p.warnIfPartial(report)
 	return p.add(t), nil
@@ -110,8 +110,9 @@ func queueDetail(r *request) (*page, error) {
 		{Label: "Oldest unacknowledged", Value: duration(total.OldestMs)},
 		rate, letters.stat(),
 	}, columns{
-		newChart("Backlog", r.slot(), compact, series{"Records", report.GroupLag(g.Name)}),
-		newChart("Jobs", r.slot(), recordRate, series{"Added", g.Progress.ProducedSeries}, series{"Finished", g.Progress.ConsumedSeries}),
+		newChart("Backlog", r.slot(), compact, series{"Records", lagSeries(report, g.Name)}),
+		newChart("Jobs", r.slot(), recordRate, series{"Added", report.Coverage.Only(g.Progress.ProducedSeries)},
+			series{"Finished", report.Coverage.Only(g.Progress.ConsumedSeries)}),
 	}, t, inFlight(r, g, report))
 	if topic == "" || r.console.o.NoRecords {
 		return p, err

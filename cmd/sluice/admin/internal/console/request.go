@@ -162,7 +162,10 @@ func (p *page) warnIfPartial(report *activity.Report) {
 	switch {
 	case len(report.Missing) > 0:
 		p.add(notice{warn, "Live figures are incomplete.", "No data from broker " + idList(report.Missing) +
-			". It is unreachable, or its console is disabled."})
+			". It is unreachable or overloaded."})
+	case len(report.Coverage.Lost) > 0:
+		p.add(notice{info, "The charts omit some minutes.", "The samples of broker " + idList(report.Coverage.Lost) +
+			" were lost when it stopped."})
 	case report.Truncated:
 		p.add(notice{warn, "Live figures are incomplete.", "A broker has more series or rows than the console keeps."})
 	}

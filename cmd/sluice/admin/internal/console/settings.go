@@ -69,7 +69,8 @@ func (s settingsPages) list(r *request) (*page, error) {
 			}
 		}
 		if key, ok := s.key(setting.Name); ok {
-			if name.Note = key.Doc; !setting.Sensitive && (s.own != "broker" || !key.ReadOnly()) {
+			name.Doc = markdown(key.Doc)
+			if !setting.Sensitive && (s.own != "broker" || !key.ReadOnly()) {
 				edit.Links = r.changes(to("Edit", address(r.http.URL.EscapedPath()+"/edit", "name", r.get("name"), "setting", setting.Name)))
 			}
 		}
@@ -108,7 +109,7 @@ func (s settingsPages) edit(r *request) (*dialog, error) {
 		return nil, cmp.Or(err, service.Errorf(service.NotFound, "%s has no setting %q that the console can change", resource, name))
 	}
 	d := &dialog{
-		title: "Change setting", submit: "Preview", fields: []field{{Name: "value", Label: name, Value: orZero(all[i].Value), Mono: true, Help: key.Doc}},
+		title: "Change setting", submit: "Preview", fields: []field{{Name: "value", Label: name, Value: orZero(all[i].Value), Mono: true, Doc: markdown(key.Doc)}},
 		back: to(p.Title, address(strings.TrimSuffix(r.http.URL.EscapedPath(), "/edit"), "name", r.get("name"))),
 	}
 	if all[i].Source == s.own || r.has("inherit") {

@@ -88,6 +88,8 @@ type Report struct {
 	Truncated bool `json:"truncated,omitempty"`
 	// Missing lists the brokers that did not respond.
 	Missing []int32 `json:"-"`
+	// Coverage is set by the broker that has added up the reports.
+	Coverage Coverage `json:"-"`
 	// Commits are those that Query.Progress selects.
 	Commits []Commit `json:"commits,omitempty"`
 	// Stalls are those that Query.Progress selects.
@@ -241,7 +243,8 @@ func (r *Report) Restrict(mayDescribe func(acl.Resource) bool) {
 	})
 }
 
-// Rate returns a metric of a topic, or of all topics for "". A topic without a series had no traffic.
+// Rate returns a metric of a topic, or of all topics for "". A topic without a series had no traffic. It omits the slots
+// that lack a broker.
 func (r *Report) Rate(metric Metric, topic string) []float32 {
 	values := r.sum(func(k Key) bool { return k == Key{Metric: metric, Topic: topic} })
 	total := r.sum(func(k Key) bool { return k == Key{Metric: metric} })
@@ -250,7 +253,7 @@ func (r *Report) Rate(metric Metric, topic string) []float32 {
 			total[i] = max(total[i], values[i])
 		}
 	}
-	return total
+	return r.Coverage.Only(total)
 }
 
 // GroupLag returns the lag of a group over all of its topics.
