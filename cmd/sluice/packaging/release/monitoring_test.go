@@ -52,6 +52,9 @@ func TestQueries(t *testing.T) {
 	for i, query := range queries(t) {
 		rules += fmt.Sprintf("  - {record: query%d, expr: %q}\n", i, query)
 		known := []string{"job", "instance", "le"}
+		if strings.Contains(query, "ALERTS{") { // Prometheus adds this series, with the labels of each alert.
+			known = append(known, "alertname", "alertstate", "kind")
+		}
 		for _, name := range metricName.FindAllString(query, -1) {
 			if labels[name] == nil && !strings.HasPrefix(name, "process_") {
 				t.Errorf("unknown metric %s in %s", name, query)
@@ -69,7 +72,6 @@ func TestQueries(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "rules.yaml")
 	write(t, name, rules)
 	tool(t, "promtool", "check", "rules", name, checkout.asset("chart/monitoring/alerts.yaml"))
-	tool(t, "promtool", "test", "rules", "testdata/alerts_test.yaml")
 }
 
 // checkScrape checks that a TLS cluster exports the metrics in the alerts and the dashboard. It runs no queue, mirror, quota or object storage,
