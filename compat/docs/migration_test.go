@@ -3,10 +3,11 @@ package docs
 import (
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // mirrorBlocks returns the blocks of pages that must have at least that many.
@@ -34,19 +35,33 @@ func startWithRegistry(t *testing.T, address string) *cluster.Broker {
 func TestMigrationGuide(t *testing.T) {
 	t.Parallel()
 	old, next, dir := startWithRegistry(t, cluster.FreeAddress(t)), startWithRegistry(t, cluster.FreeAddress(t)), t.TempDir()
-	prelude := "sluice() { '" + cluster.Binary(t) + "' \"$@\"; }\nOLD=" + old.Address() + " NEW=" + next.Address() + "\n"
-	setup := block{script: `sluice topic create orders -p 1
+
+	// The variable stands for a login to a secured target. It would fail every command that does not ignore it.
+	site.Must(t, os.WriteFile(filepath.Join(dir, "tls.properties"), []byte("security.protocol=SSL\n"), 0o600))
+	prelude := "sluice() { '" + cluster.Binary(t) + "' \"$@\"; }\nOLD=" + old.Address() + " NEW=" + next.Address() +
+		"\nexport XDG_CONFIG_HOME=$PWD\n"
+	const secured = "export SLUICE_COMMAND_CONFIG=tls.properties\n"
+	setup := block{script: `sluice topic create orders -p 1 -c unclean.leader.election.enable=true
 printf 'first\nsecond\nthird\n' | sluice produce orders
 sluice consume orders -g billing -n 2
 sluice topic create _schemas -p 1 -c cleanup.policy=compact
 echo '{"keytype":"SCHEMA","subject":"orders-value","version":1,"magic":1}|` +
 		`{"subject":"orders-value","version":1,"id":42,"schema":"\"string\"","deleted":false}' | sluice produce _schemas -K '|'`}
-	check := block{expect: []string{"42", "43"}, script: `sluice -b "$NEW" schema list
+	check := block{expect: []string{"42", "43"}, script: `sluice --context new schema list
 echo '"long"' > next.avsc
-sluice -b "$NEW" schema register next-value next.avsc`}
-	for _, b := range slices.Concat([]block{setup}, mirrorBlocks(t, 5, "backup-and-migration/migrate.md"), []block{check}) {
-		b.script = prelude + b.script
+sluice --context new schema register next-value next.avsc
+sluice --context new group offsets billing -o name | sluice --context old group seek billing --to-file -`}
+
+	setup.script = prelude + setup.script
+	setup.run(t, dir, old.Address())
+	for _, b := range append(mirrorBlocks(t, 6, "backup-and-migration/migrate.md"), check) {
+		b.script = prelude + secured + b.script
 		b.run(t, dir, old.Address())
+
+		if strings.Contains(b.script, "mirror create") {
+			const note = "orders: not copied: unclean.leader.election.enable=true"
+			block{script: prelude + "until sluice --context new mirror status move | grep '" + note + "'; do sleep 0.1; done"}.run(t, dir, "")
+		}
 	}
 }
 
