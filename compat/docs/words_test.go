@@ -8,10 +8,11 @@ import (
 	"testing"
 )
 
-// The limits of one page that is written for users.
+// The limits of one page that is written for users, and of all those pages.
 const (
 	maxGuideWords     = 2_000
 	maxReferenceWords = 2_500
+	maxTotalWords     = 70_000
 )
 
 // TestWordBudget counts each page's words as wc -w does. It leaves out the contributors' pages, the four references that
@@ -20,7 +21,7 @@ func TestWordBudget(t *testing.T) {
 	exempt := regexp.MustCompile(`^(contributing/|reference/(commands|settings|metrics|health)\.md$)`)
 	generated := regexp.MustCompile(`(?s)<!-- begin .*?<!-- end .*?-->`)
 
-	counted := 0
+	total := 0
 	for _, d := range documents(t) {
 		page, ok := strings.CutPrefix(d, filepath.Join(root, "docs")+"/")
 		if !ok || exempt.MatchString(page) {
@@ -42,10 +43,12 @@ func TestWordBudget(t *testing.T) {
 		if words > limit {
 			t.Errorf("%s has %d words, want at most %d; remove a subject or move it to the page of its task", page, words, limit)
 		}
-		counted++
+		total += words
 	}
 
-	if counted == 0 {
-		t.Error("found no page of the manual")
+	t.Logf("%5d in all", total)
+	if total == 0 || total >= maxTotalWords {
+		t.Errorf("the pages have %d words, want fewer than %d; keep each limit and its effect, and move its rule to docs/contributing",
+			total, maxTotalWords)
 	}
 }
