@@ -3,11 +3,16 @@ package group
 import (
 	"cmp"
 	"slices"
+
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
 )
 
 // A member is silent after half of its session timeout without a heartbeat. If its interval is known, silentMs or two
-// intervals are enough, whichever is longer.
-const silentMs = 30_000
+// intervals are enough, whichever is longer. A client uses a new member ID at once, so that is silent after unusedMs.
+//
+// A classic member chooses its interval, which a new coordinator never learns if the member is dead. The longest interval
+// of the other members then stands in. If there is none, silentMs is enough while a rebalance waits for the member.
+const silentMs, unusedMs = 30_000, 5000
 
 // Deadlines is what a group will lose if nothing changes.
 type Deadlines struct {
@@ -17,10 +22,14 @@ type Deadlines struct {
 	Silent []SilentMember
 }
 
-// SilentMember is a member that has sent no heartbeat for SilentMs, and is removed after TimeoutMs without one.
+// SilentMember is a member that has sent no heartbeat for SilentMs, of a session timeout of TimeoutMs.
 type SilentMember struct {
 	ID, ClientID, Host  string
 	SilentMs, TimeoutMs int64
+	// WaitMs is how much longer the group waits at most. A rebalance timeout can come before the session timeout.
+	WaitMs int64
+	// Unused marks a member ID with which no member has joined.
+	Unused bool
 }
 
 // Deadlines calls done once. It fails unless this broker is the coordinator of the group.
@@ -33,15 +42,7 @@ func (m *Machine) deadlines(id string) (d Deadlines) {
 	if g == nil {
 		return d
 	}
-	for _, s := range g.Sessions() {
-		patience := min(s.TimeoutMs/2, max(silentMs, 2*cmp.Or(s.IntervalMs, s.TimeoutMs)))
-		if silent := m.env.Now.Steady - s.HeardAt; silent > patience {
-			d.Silent = append(d.Silent, SilentMember{s.Member, s.Client.ID, s.Client.Host, silent, s.TimeoutMs})
-		}
-	}
-	slices.SortFunc(d.Silent, func(a, b SilentMember) int {
-		return cmp.Or(cmp.Compare(b.SilentMs, a.SilentMs), cmp.Compare(a.ID, b.ID))
-	})
+	d.Silent = silentMembers(g.Sessions(), m.env.Now.Steady)
 	if g.Summary().Empty {
 		for _, k := range m.offsets.Keys(id, "") {
 			if at, expires := m.expiry(g, k); expires {
@@ -50,6 +51,44 @@ func (m *Machine) deadlines(id string) (d Deadlines) {
 		}
 	}
 	return d
+}
+
+func silentMembers(sessions []shard.Session, now int64) (silent []SilentMember) {
+	var usualIntervalMs int64
+	for _, s := range sessions {
+		usualIntervalMs = max(usualIntervalMs, s.IntervalMs)
+	}
+
+	for _, s := range sessions {
+		if now-s.HeardAt <= patienceMs(s, usualIntervalMs) {
+			continue
+		}
+		end := s.HeardAt + s.TimeoutMs
+		if s.AwaitedUntil != 0 {
+			end = min(end, s.AwaitedUntil)
+		}
+		silent = append(silent, SilentMember{
+			ID: s.Member, ClientID: s.Client.ID, Host: s.Client.Host,
+			SilentMs: now - s.HeardAt, TimeoutMs: s.TimeoutMs, WaitMs: max(end-now, 0), Unused: s.Unused,
+		})
+	}
+
+	slices.SortFunc(silent, func(a, b SilentMember) int {
+		return cmp.Or(cmp.Compare(b.SilentMs, a.SilentMs), cmp.Compare(a.ID, b.ID))
+	})
+	return silent
+}
+
+// patienceMs returns the time without a heartbeat after which a member is silent.
+func patienceMs(s shard.Session, usualIntervalMs int64) int64 {
+	intervalMs := cmp.Or(s.IntervalMs, usualIntervalMs)
+	switch {
+	case s.Unused:
+		return min(s.TimeoutMs/2, unusedMs)
+	case intervalMs == 0 && s.AwaitedUntil == 0:
+		return s.TimeoutMs / 2
+	}
+	return min(s.TimeoutMs/2, max(silentMs, 2*intervalMs))
 }
 
 // OnExpiry sets the function that receives expired offsets, before their deletion is committed. It must not block.

@@ -65,3 +65,30 @@ func TestSilenceDependsOnTheHeartbeatInterval(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownIntervalIsThatOfTheOtherMembers(t *testing.T) {
+	dead := shard.Session{Member: "dead", TimeoutMs: 1_800_000}
+	awaited := dead
+	awaited.AwaitedUntil = 300_000
+	other := func(intervalMs int64) shard.Session {
+		return shard.Session{Member: "other", HeardAt: 59_000, TimeoutMs: 1_800_000, IntervalMs: intervalMs}
+	}
+
+	for name, c := range map[string]struct {
+		sessions []shard.Session
+		waitMs   int64 // 0 if no member is silent
+	}{
+		"alone":                    {[]shard.Session{dead}, 0},
+		"others are frequent":      {[]shard.Session{dead, other(3000)}, 1_740_000},
+		"others are rare":          {[]shard.Session{awaited, other(100_000)}, 0},
+		"a rebalance waits for it": {[]shard.Session{awaited}, 240_000},
+	} {
+		var got int64
+		for _, m := range silentMembers(c.sessions, 60_000) {
+			got += m.WaitMs
+		}
+		if got != c.waitMs {
+			t.Errorf("%s: the group waits %d ms for silent members, want %d", name, got, c.waitMs)
+		}
+	}
+}

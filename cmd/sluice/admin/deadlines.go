@@ -10,9 +10,6 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 )
 
-// maxSilent bounds the silent members in a report.
-const maxSilent = 100
-
 // deadlines returns nothing unless this broker coordinates the group.
 func (c *collector) deadlines(name string) []activity.Deadlines {
 	ctx, cancel := context.WithTimeout(context.Background(), methodActivity.Timeout/2)
@@ -24,7 +21,7 @@ func (c *collector) deadlines(name string) []activity.Deadlines {
 		return nil
 	}
 	out := activity.Deadlines{Group: name, OffsetsExpireMs: d.OffsetsMs}
-	for _, m := range d.Silent[:min(len(d.Silent), maxSilent)] {
+	for _, m := range d.Silent[:min(len(d.Silent), activity.MaxSilent)] {
 		m.ID, m.ClientID, m.Host = fmt.Sprintf("%.300s", m.ID), fmt.Sprintf("%.200s", m.ClientID), strings.TrimPrefix(m.Host, "/")
 		out.Silent = append(out.Silent, activity.SilentMember(m))
 	}

@@ -8,8 +8,10 @@ import (
 )
 
 const (
-	fencedRemedy   = "give each running producer its own transactional.id; if the transaction timed out, raise transaction.timeout.ms"
-	instanceRemedy = "give each running consumer its own group.instance.id"
+	fencedRemedy     = "give each running producer its own transactional.id; if the transaction timed out, raise transaction.timeout.ms"
+	instanceRemedy   = "give each running consumer its own group.instance.id"
+	unreleasedRemedy = "if the previous consumer has crashed, wait for its session timeout, or run " +
+		"sluice group remove-members GROUP --instance ID; otherwise " + instanceRemedy
 	protocolRemedy = "give the members a common partition.assignment.strategy, and each application its own group.id; " +
 		"a new group has no offsets until sluice group seek --to-group copies them"
 )
@@ -43,7 +45,7 @@ var remedies = map[*kerr.Error]string{
 	kerr.UnknownServerError:         "the broker failed; look for an error in its log",
 	kerr.TransactionAbortable:       "abort the transaction, and repeat it",
 	kerr.FencedInstanceID:           instanceRemedy,
-	kerr.UnreleasedInstanceID:       instanceRemedy,
+	kerr.UnreleasedInstanceID:       unreleasedRemedy,
 	kerr.ShareSessionLimitReached:   "run fewer share consumers, or raise group.share.max.share.sessions",
 	kerr.ThrottlingQuotaExceeded:    "wait, or raise the client's controller_mutation_rate quota",
 	kerr.InvalidReplicationFactor:   "lower the replication factor or default.replication.factor, or start more brokers",

@@ -28,13 +28,34 @@ func (g *group) Topics() iter.Seq[string] { return maps.Keys(g.subscribed) }
 
 // Sessions implements shard.Group. A member sends no heartbeats while it waits for a response.
 func (g *group) Sessions() (all []shard.Session) {
+	var joinEndsAt int64
+	if g.state == PreparingRebalance {
+		joinEndsAt = g.phaseEndsAt
+	}
+
 	for _, mb := range g.members {
-		if mb.join == 0 && mb.sync == 0 {
-			all = append(all, shard.Session{
-				Member: mb.id, Client: shard.Client{ID: mb.clientID, Host: mb.host},
-				HeardAt: mb.heardAt, TimeoutMs: int64(mb.sessionTimeout), IntervalMs: mb.longestInterval,
-			})
+		if mb.join != 0 || mb.sync != 0 {
+			continue
 		}
+		s := shard.Session{
+			Member: mb.id, Client: shard.Client{ID: mb.clientID, Host: mb.host},
+			HeardAt: mb.heardAt, TimeoutMs: int64(mb.sessionTimeout), IntervalMs: mb.longestInterval,
+		}
+		switch {
+		case mb.pending:
+			s.AwaitedUntil = g.phaseEndsAt
+		case mb.instance == "":
+			s.AwaitedUntil = joinEndsAt
+		case g.state == PreparingRebalance: // A static member keeps its partitions beyond the join phase.
+			s.AwaitedUntil = s.HeardAt + s.TimeoutMs
+		}
+		all = append(all, s)
+	}
+
+	for _, j := range g.joiners {
+		all = append(all, shard.Session{
+			Member: j.id, Client: j.client, HeardAt: j.issuedAt, TimeoutMs: j.timeoutMs, AwaitedUntil: joinEndsAt, Unused: true,
+		})
 	}
 	return all
 }

@@ -92,6 +92,9 @@ type joiner struct {
 	id      string
 	seq     uint64
 	session shard.Timer
+
+	client              shard.Client
+	issuedAt, timeoutMs int64
 }
 
 // group is one group. What apply sets is what the log says; the rest is the talk in between, and
@@ -117,6 +120,8 @@ type group struct {
 	joined   bool        // a member joined since the initial delay was set
 	left     int32       // milliseconds by which the initial delay may still be extended
 	delay    int32       // milliseconds of the present initial delay
+
+	phaseEndsAt int64 // monotonic; valid while phase is armed
 
 	subscribed      map[string]struct{}
 	subscribedKnown bool

@@ -108,7 +108,7 @@ func (m *Machine) giveID(g *group, to coord.Ticket, in *JoinRequest) {
 		m.removeJoiner(g, g.oldestJoiner())
 	}
 	m.seq++
-	j := &joiner{group: g, id: in.NewID, seq: m.seq}
+	j := &joiner{group: g, id: in.NewID, seq: m.seq, client: in.Client, issuedAt: m.env.Now.Steady, timeoutMs: int64(in.Session)}
 	j.session.Fire = func(*shard.Env) {
 		m.removeJoiner(j.group, j.id)
 		m.maybeFinishWaiting(j.group)

@@ -28,6 +28,12 @@ func (m *Machine) armSession(mb *member) {
 	m.env.Timers.Set(&mb.session, m.env.Now.Steady+int64(mb.sessionTimeout))
 }
 
+// armPhase sets the end of the join or sync phase.
+func (m *Machine) armPhase(g *group, afterMs int32) {
+	g.phaseEndsAt = m.env.Now.Steady + int64(afterMs)
+	m.env.Timers.Set(&g.phase, g.phaseEndsAt)
+}
+
 // transition moves the group to a state that its log does not tell.
 func (m *Machine) transition(g *group, s State) {
 	g.state, g.since = s, m.env.Now.Wall
@@ -67,12 +73,12 @@ func (m *Machine) prepareRebalance(g *group) {
 		g.joined = false
 		g.delay = m.cfg.InitialDelayMs
 		g.left = max(g.rebalanceTimeout()-g.delay, 0)
-		m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(g.delay))
+		m.armPhase(g, g.delay)
 		return
 	}
 	m.maybeFinishWaiting(g)
 	if g.state == PreparingRebalance {
-		m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(g.rebalanceTimeout()))
+		m.armPhase(g, g.rebalanceTimeout())
 	}
 }
 
@@ -108,7 +114,7 @@ func (m *Machine) phaseEnded(g *group) {
 		next := min(m.cfg.InitialDelayMs, g.left)
 		g.left = max(g.left-g.delay, 0)
 		g.delay = next
-		m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(next))
+		m.armPhase(g, next)
 	case g.state == PreparingRebalance:
 		m.completeJoin(g)
 	case g.syncing > 0: // who does not fetch its assignment is gone
@@ -134,7 +140,7 @@ func (m *Machine) completeJoin(g *group) {
 	}
 	if len(g.members) > 0 && !g.electLeader() {
 		// Only static members are left, and none has come: wait until sessions run out.
-		m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(g.rebalanceTimeout()))
+		m.armPhase(g, g.rebalanceTimeout())
 		return
 	}
 	g.initial = false
@@ -154,7 +160,7 @@ func (m *Machine) completeJoin(g *group) {
 		mb.pending = true
 	}
 	g.syncing = len(g.members)
-	m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(g.rebalanceTimeout()))
+	m.armPhase(g, g.rebalanceTimeout())
 }
 
 // electLeader keeps the leader if it has joined, or takes the oldest member that has; false when

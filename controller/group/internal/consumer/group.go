@@ -136,9 +136,17 @@ func (g *group) timeoutOf(mb *member) int32 {
 // Sessions implements shard.Group.
 func (g *group) Sessions() (all []shard.Session) {
 	for _, mb := range g.members {
-		all = append(all, shard.Session{Member: mb.id, Client: mb.client, HeardAt: mb.heardAt, TimeoutMs: int64(g.timeoutOf(mb))})
+		all = append(all, g.sessionOf(mb))
 	}
 	return all
+}
+
+func (g *group) sessionOf(mb *member) shard.Session {
+	s := shard.Session{Member: mb.id, Client: mb.client, HeardAt: mb.heardAt, TimeoutMs: int64(g.timeoutOf(mb))}
+	if !mb.isClassic() {
+		s.IntervalMs = g.settings().HeartbeatInterval.Milliseconds()
+	}
+	return s
 }
 
 // admit returns the member for a join. A static member inherits the partitions of its instance under its new ID.

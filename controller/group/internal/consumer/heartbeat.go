@@ -159,7 +159,7 @@ func (g *group) memberFor(h *Heartbeat, owned ownership) (*member, error) {
 	if old := g.static[instance]; old != nil && old.id != h.MemberID {
 		// A classic static member never announces that it leaves.
 		if old.epoch != staticLeaveEpoch && !old.isClassic() {
-			return nil, kafkaproto.Faultf(kerr.UnreleasedInstanceID, "Instance ID %.255s is in use by member %.255s.", instance, old.id)
+			return nil, shard.UnreleasedInstance(instance, g.sessionOf(old), g.machine.env.Now.Steady)
 		}
 		if g.members[h.MemberID] != nil {
 			return nil, shard.Invalid("MemberId is in use by another instance.")

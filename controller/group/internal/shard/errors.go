@@ -15,6 +15,15 @@ func UnknownMember(group, member string) error {
 	return kafkaproto.Faultf(kerr.UnknownMemberID, "Member %.255s is not a member of group %.255s.", member, group)
 }
 
+// UnreleasedInstance returns the UNRELEASED_INSTANCE_ID error for a join whose instance ID has a holder. A duplicate and a
+// crashed predecessor look alike, except for the time since the holder's last heartbeat.
+func UnreleasedInstance(instance string, holder Session, now int64) error {
+	silentMs := now - holder.HeardAt
+	return kafkaproto.Faultf(kerr.UnreleasedInstanceID, "Instance ID %.255s is in use by member %.255s. Its last heartbeat was %d s ago, "+
+		"and without another it is removed in %d s. If it has crashed, run sluice group remove-members GROUP --instance ID.",
+		instance, holder.Member, silentMs/1000, max(holder.TimeoutMs-silentMs+999, 0)/1000)
+}
+
 // GroupFull returns the GROUP_MAX_SIZE_REACHED error of a heartbeat.
 func GroupFull(t Type, limit int) error {
 	return kafkaproto.Faultf(kerr.GroupMaxSizeReached, "The group is limited to %d members (group.%s.max.size).", limit, t)

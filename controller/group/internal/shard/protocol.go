@@ -50,7 +50,7 @@ type Group interface {
 	Subscribed(topic string) bool
 	// Topics returns the topics to which members are known to subscribe, in any order.
 	Topics() iter.Seq[string]
-	// Sessions returns the members that should be sending heartbeats, in any order.
+	// Sessions returns the members that should be sending heartbeats, and the unused member IDs, in any order.
 	Sessions() []Session
 	// RetentionStart returns the wall time at which the retention of an offset starts, given its commit time.
 	// It returns false if no offset of the group may expire now.
@@ -65,6 +65,10 @@ type Session struct {
 	HeardAt, TimeoutMs int64
 	// IntervalMs is the longest time between two heartbeats, or 0 if it is not known.
 	IntervalMs int64
+	// AwaitedUntil is the monotonic time at which a classic rebalance stops waiting for the member, or 0 if none waits.
+	AwaitedUntil int64
+	// Unused marks a member ID that was issued at HeardAt, and with which no member has joined (KIP-394).
+	Unused bool
 }
 
 // Assigner is a Group whose assignment the coordinator computes.

@@ -106,6 +106,15 @@ func LeaveCause(memberID, reason string) Cause {
 	return Left
 }
 
+// HeartbeatLeaveCause classifies a heartbeat that leaves a group. LeaveGroup does not reach share and streams groups, so an
+// administrator sends this heartbeat for the member, under another client ID.
+func HeartbeatLeaveCause(member, sender Client) Cause {
+	if member.ID != sender.ID {
+		return Evicted
+	}
+	return Left
+}
+
 func (r *Rebalances) touch(group string) {
 	if r.running[group] && (len(r.changed) == 0 || r.changed[len(r.changed)-1] != group) {
 		r.changed = append(r.changed, group)

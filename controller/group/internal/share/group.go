@@ -64,9 +64,12 @@ func (g *group) setMetadata(mb *member, next metadata) {
 
 // Sessions implements shard.Group.
 func (g *group) Sessions() (all []shard.Session) {
-	timeout := g.machine.settings(g.id).SessionTimeout.Milliseconds()
+	settings := g.machine.settings(g.id)
 	for _, mb := range g.members {
-		all = append(all, shard.Session{Member: mb.id, Client: mb.client, HeardAt: mb.heardAt, TimeoutMs: timeout})
+		all = append(all, shard.Session{
+			Member: mb.id, Client: mb.client, HeardAt: mb.heardAt,
+			TimeoutMs: settings.SessionTimeout.Milliseconds(), IntervalMs: settings.HeartbeatInterval.Milliseconds(),
+		})
 	}
 	return all
 }

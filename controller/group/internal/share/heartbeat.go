@@ -48,7 +48,7 @@ func (m *Machine) Heartbeat(client shard.Client, req *kmsg.ShareGroupHeartbeatRe
 	case mb == nil && len(g.members) >= settings.MaxSize:
 		return nil, shard.GroupFull(shard.Share, settings.MaxSize)
 	case req.MemberEpoch == leaveEpoch:
-		g.leave(mb, shard.Left)
+		g.leave(mb, shard.HeartbeatLeaveCause(mb.client, client))
 		return resp, nil
 	case !joining && req.MemberEpoch != mb.epoch && req.MemberEpoch != mb.previousEpoch:
 		return nil, shard.FencedEpoch(req.MemberEpoch, mb.epoch)

@@ -139,11 +139,18 @@ func (g *group) setCurrent(m *member, next assignment) {
 
 // Sessions implements shard.Group.
 func (g *group) Sessions() (all []shard.Session) {
-	timeout := g.settings().SessionTimeout.Milliseconds()
 	for _, m := range g.members {
-		all = append(all, shard.Session{Member: m.id, Client: m.profile.client, HeardAt: m.heardAt, TimeoutMs: timeout})
+		all = append(all, g.sessionOf(m))
 	}
 	return all
+}
+
+func (g *group) sessionOf(m *member) shard.Session {
+	settings := g.settings()
+	return shard.Session{
+		Member: m.id, Client: m.profile.client, HeardAt: m.heardAt,
+		TimeoutMs: settings.SessionTimeout.Milliseconds(), IntervalMs: settings.HeartbeatInterval.Milliseconds(),
+	}
 }
 
 func (g *group) armSession(m *member) {

@@ -42,7 +42,7 @@ func (p *Protocol) Heartbeat(req *kmsg.StreamsGroupHeartbeatRequest, client shar
 		return Result{}, err
 	}
 	if req.MemberEpoch < 0 {
-		return g.leave(m, req), nil
+		return g.leave(m, req, client), nil
 	}
 	if err := g.checkProgress(m, req); err != nil {
 		return Result{}, err
@@ -98,10 +98,10 @@ func (g *group) noteShutdown(m *member, req *request) {
 	}
 }
 
-func (g *group) leave(m *member, req *request) Result {
+func (g *group) leave(m *member, req *request, sender shard.Client) Result {
 	g.noteShutdown(m, req)
 	if req.MemberEpoch == leaveEpoch {
-		g.remove(m, shard.Left)
+		g.remove(m, shard.HeartbeatLeaveCause(m.profile.client, sender))
 	} else {
 		g.setCurrent(m, assignment{epoch: staticLeaveEpoch, state: stateStable, tasks: m.current.tasks})
 		// Static members stay in the group after a shutdown, which must not stop them again when they return.

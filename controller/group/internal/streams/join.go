@@ -57,7 +57,7 @@ func (g *group) checkJoin(id string, next profile, topology []byte) error {
 	case known == nil && holder == nil && len(g.members) >= limit:
 		return kafkaproto.Faultf(kerr.GroupMaxSizeReached, "the group has reached group.streams.max.size (%d)", limit)
 	case holder != nil && holder != known && holder.current.epoch > joinEpoch:
-		return kafkaproto.Faultf(kerr.UnreleasedInstanceID, "instance ID %.255q is in use by member %.255q", next.instance, holder.id)
+		return shard.UnreleasedInstance(next.instance, g.sessionOf(holder), g.env.Now.Steady)
 	case known != nil && known.profile.instance != next.instance:
 		return invalidRequest("member %.255q cannot change its instance ID", id)
 	case g.stored.has(recordTopology) && next.topologyEpoch >= g.topology.epoch && !bytes.Equal(topology, g.topology.encode()):

@@ -21,6 +21,8 @@ const (
 	MaxRows = 5000
 	// MaxInFlight limits the in-flight records that one broker reports and that the console lists.
 	MaxInFlight = 500
+	// MaxSilent limits the silent members that a coordinator reports of a group.
+	MaxSilent = 100
 	// Unknown marks a slot without a sample.
 	Unknown = -1
 )
@@ -121,13 +123,17 @@ type Deadlines struct {
 	Silent          []SilentMember `json:"silent,omitempty"`
 }
 
-// SilentMember is a member that has sent no heartbeat for SilentMs, and is removed after TimeoutMs without one.
+// SilentMember is a member that has sent no heartbeat for SilentMs, of a session timeout of TimeoutMs.
 type SilentMember struct {
 	ID        string `json:"id"`
 	ClientID  string `json:"client_id"`
 	Host      string `json:"host"`
 	SilentMs  int64  `json:"silent_ms"`
 	TimeoutMs int64  `json:"session_timeout_ms"`
+	// WaitMs is how much longer the group waits at most. Brokers of 0.12 omit it.
+	WaitMs int64 `json:"wait_ms,omitempty"`
+	// Unused marks a member id with which no member has joined.
+	Unused bool `json:"unused,omitempty"`
 }
 
 // Stall is a partition in which a group has had lag and the same committed offset for the last Slots slots.
