@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
 func (e *env) groupOffsetsCommand() *cobra.Command {
@@ -20,7 +21,7 @@ func (e *env) groupOffsetsCommand() *cobra.Command {
 		Short: "Show a group's committed offsets",
 		Example: `  sluice group offsets billing
   sluice group offsets billing --topic orders
-  sluice group offsets billing -o json`,
+  sluice group offsets billing -o json > saved.json  # with metadata, for: group seek --to-file`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: e.completeGroups,
 		Annotations:       map[string]string{clientVerb: "yes"},
@@ -31,6 +32,10 @@ func (e *env) groupOffsetsCommand() *cobra.Command {
 					return err
 				}
 				rows := slices.DeleteFunc(found, func(o groups.Offset) bool { return len(topics) > 0 && !slices.Contains(topics, o.Topic) })
+				savesOffsetsOnly := form == formName || (form == formTable && !isTerminal(e.stdout))
+				if savesOffsetsOnly && slices.ContainsFunc(rows, func(o groups.Offset) bool { return offsets.HoldsState(o.Metadata) }) {
+					e.warn("this list omits the metadata of the offsets; to save it too, use -o json")
+				}
 				return show(e, form, committedListing(), rows)
 			})
 		},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
@@ -31,13 +32,14 @@ func (e *env) groupSeekCommand() *cobra.Command {
 		Long: `The group must have no active members. Offsets are written as in "sluice consume": start, end, 100, +5 (after the
 start), -10 (before the end), @-1h, @2026-01-01. Without --topic, every topic with a committed offset is reset.
 An out-of-range offset is replaced by the partition's start or end offset.
+An offset keeps its metadata only if --to-group or a JSON file supplies it.
 A share group also forgets its acknowledgements and delivery counts in the partitions that are reset.`,
 		Example: `  sluice group seek billing --to start
   sluice group seek billing --to @-10m --dry-run     # preview only
   sluice group seek billing --to end --topic orders
   sluice group seek billing --by -100 --topic orders:0,1
   sluice group seek billing-v2 --to-group billing
-  sluice group seek billing --to-file saved.txt      # from: group offsets billing -o name`,
+  sluice group seek billing --to-file saved.json     # from: group offsets billing -o json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: e.completeGroups,
 		Annotations:       map[string]string{clientVerb: "yes"},
@@ -56,7 +58,7 @@ A share group also forgets its acknowledgements and delivery counts in the parti
 	f.StringVar(&o.to, "to", "", "target offset: start, end, 100, +5, -10, @-1h")
 	f.Int64Var(&o.by, "by", 0, "shift the committed offsets by this amount; negative values rewind")
 	f.StringVar(&o.toGroup, "to-group", "", "copy the committed offsets of this group")
-	f.StringVar(&o.toFile, "to-file", "", "take the offsets from a file with lines of TOPIC PARTITION OFFSET; - is stdin")
+	f.StringVar(&o.toFile, "to-file", "", `read "group offsets -o json", or lines of TOPIC PARTITION OFFSET, from a file; - is stdin`)
 	_ = cmd.RegisterFlagCompletionFunc("to-group", e.completeGroups)
 	f.StringArrayVarP(&o.topics, "topic", "t", nil, "only this topic, or topic:0,1; may be repeated")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the new offsets without committing them")
@@ -89,12 +91,12 @@ func (o groupSeek) request(e *env, group string, shift bool) (s groups.Seek, err
 	return s, err
 }
 
-func (e *env) readOffsets(path string) (offsets.Table, error) {
+func (e *env) readOffsets(path string) (groupadmin.Positions, error) {
 	text, err := e.readText(path)
 	if err != nil {
 		return nil, err
 	}
-	return offsets.ParseTable(text)
+	return offsets.ParseSaved(text)
 }
 
 func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, seek groups.Seek) error {
@@ -107,6 +109,9 @@ func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, seek groups
 	}
 	if err := show(e, o.form, seekListing(), plan.Moves); err != nil {
 		return err
+	}
+	for _, warning := range plan.MetadataWarnings() {
+		e.warn("%s", warning)
 	}
 	if o.dryRun {
 		e.say("nothing was changed (--dry-run)")

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
 // Selection maps topics to partitions. An empty list selects the whole topic, and an empty Selection every topic.
@@ -54,9 +55,7 @@ type Seek struct {
 	To        *offsets.Position
 	By        *int64
 	ToGroup   string
-	ToOffsets offsets.Table
-
-	copied groupadmin.Positions // of ToGroup
+	ToOffsets groupadmin.Positions
 }
 
 // Move is the change of one committed offset.
@@ -73,9 +72,10 @@ var ErrNoOffsets = errors.New("no committed offsets")
 
 // SeekPlan is a resolved offset reset.
 type SeekPlan struct {
-	Moves    []Move
-	group    groupadmin.Group
-	metadata map[service.Partition]string
+	Moves []Move
+	group groupadmin.Group
+	// committed are the group's offsets, and source those of another group or a file.
+	committed, source groupadmin.Positions
 }
 
 // PlanSeek resolves a reset. An offset outside a log becomes the log's start or end offset.
@@ -104,21 +104,43 @@ func PlanSeek(ctx context.Context, c *service.Client, s Seek) (plan SeekPlan, er
 		return plan, err
 	}
 	plan.Moves, err = s.moves(ctx, c, committed)
-	plan.metadata = s.copiedMetadata(plan.Moves)
+	plan.committed = committed
+	plan.source = s.ToOffsets
 	return plan, err
 }
 
-// copiedMetadata returns the metadata of the offsets that are copied unchanged. Kafka Streams keeps its stream time and
+// metadataOf returns the source's metadata if its offset is copied unchanged. Kafka Streams keeps its stream time and
 // the last emitted window there. Redrive's metadata is omitted, because it would finish dead letters.
-func (s *Seek) copiedMetadata(moves []Move) map[service.Partition]string {
-	metadata := make(map[service.Partition]string)
-	for _, m := range moves {
-		p := service.Partition{Topic: m.Topic, Number: m.Partition}
-		if at, ok := s.copied[p]; ok && at.Offset == m.To && !finished.IsProgress(s.Group, at.Metadata) {
-			metadata[p] = at.Metadata
+func (p SeekPlan) metadataOf(m Move) string {
+	at := p.source[service.Partition{Topic: m.Topic, Number: m.Partition}]
+	if at.Offset != m.To || p.group.Type == groupadmin.Share || finished.IsProgress(p.group.Name, at.Metadata) {
+		return ""
+	}
+	return at.Metadata
+}
+
+// MetadataWarnings names the partitions whose metadata the reset erases, and those whose metadata it does not copy.
+func (p SeekPlan) MetadataWarnings() (warnings []string) {
+	var erased, omitted []string
+	for _, m := range p.Moves {
+		partition := service.Partition{Topic: m.Topic, Number: m.Partition}
+		switch name := fmt.Sprintf("%s/%d", m.Topic, m.Partition); {
+		case p.metadataOf(m) != "":
+		case offsets.HoldsState(p.source[partition].Metadata):
+			omitted = append(omitted, name)
+		case offsets.HoldsState(p.committed[partition].Metadata):
+			erased = append(erased, name)
 		}
 	}
-	return metadata
+
+	if len(erased) > 0 {
+		warnings = append(warnings, "the reset erases the offset metadata of "+wording.SomeOf(erased)+", in which a consumer may keep state")
+	}
+	if len(omitted) > 0 {
+		warnings = append(warnings, "the offset metadata of "+wording.SomeOf(omitted)+" is not copied, "+
+			"because the offset is outside the log, or the metadata does not apply to this group")
+	}
+	return warnings
 }
 
 // selectPartitions replaces ToGroup by its offsets, and makes Topics explicit.
@@ -128,11 +150,8 @@ func (s *Seek) selectPartitions(ctx context.Context, c *service.Client, committe
 		if err != nil {
 			return err
 		}
-		s.copied = source
-		s.ToOffsets = offsets.Table{}
-		for p, at := range source {
-			s.ToOffsets[p] = at.Offset
-		}
+		s.ToOffsets = groupadmin.Positions{} // not nil, even if the source has none
+		maps.Copy(s.ToOffsets, source)
 	}
 	selected := Selection{}
 	switch {
@@ -183,7 +202,7 @@ func (s *Seek) moves(ctx context.Context, c *service.Client, committed groupadmi
 		if s.By != nil {
 			m.To = span.Clamp(max(m.From, span.Start), *s.By)
 		} else if s.ToOffsets != nil {
-			m.To = span.Clamp(0, s.ToOffsets[p])
+			m.To = span.Clamp(0, s.ToOffsets[p].Offset)
 		}
 		if err := ProtectProgress("advance", s.Group, p.Topic); err != nil && m.To > max(m.From, span.Start) {
 			return nil, err
@@ -208,8 +227,7 @@ func rejectTimestamp(to offsets.Position, moves []Move) error {
 func (p SeekPlan) Apply(ctx context.Context, c *service.Client) error {
 	moved := kadm.Offsets{}
 	for _, m := range p.Moves {
-		metadata := p.metadata[service.Partition{Topic: m.Topic, Number: m.Partition}]
-		moved.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To, LeaderEpoch: -1, Metadata: metadata})
+		moved.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To, LeaderEpoch: -1, Metadata: p.metadataOf(m)})
 	}
 	if err := c.Groups().Reset(ctx, p.group, moved); err != nil {
 		return fmt.Errorf("seek %w", err)

@@ -19,9 +19,15 @@ func TestMetadataIsCopiedOnlyWithItsOffset(t *testing.T) {
 		{group: "app", to: 7},
 		{group: finished.GroupPrefix + "t", to: 5},
 	} {
-		s := Seek{Group: c.group, copied: groupadmin.Positions{p: {Offset: 5, Metadata: "stream time"}}}
-		if got := s.copiedMetadata([]Move{{Topic: "t", To: c.to}})[p]; got != c.want {
+		plan := SeekPlan{
+			Moves: []Move{{Topic: "t", To: c.to}},
+			group: groupadmin.Group{Name: c.group}, source: groupadmin.Positions{p: {Offset: 5, Metadata: "stream time"}},
+		}
+		if got := plan.metadataOf(plan.Moves[0]); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
+		}
+		if warnings := plan.MetadataWarnings(); (len(warnings) == 1) != (c.want == "") {
+			t.Errorf("%+v: warnings %q", c, warnings)
 		}
 	}
 }

@@ -1,3 +1,3 @@
-// Package offsets parses offset expressions and resolves them against the logs.
+// Package offsets parses offset expressions and files of saved offsets, and resolves the expressions against the logs.
 // It follows the rules of package service and starts no goroutine.
 package offsets
