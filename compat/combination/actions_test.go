@@ -27,6 +27,8 @@ var onlineActions = []action{
 	{"lose a broker until it is repaired", (*world).loseBroker},
 	{"kill all brokers", (*world).killAll},
 	{"kill a consumer", (*world).killAConsumer},
+	{"remove members", (*world).removeMembers},
+	{"save and restore offsets", (*world).restoreOffsets},
 	{"produce invalid records", (*world).produceInvalid},
 	{"store outage", (*world).storeOutage},
 	{"pause uploads", (*world).pauseUploads},

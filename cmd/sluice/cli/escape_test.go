@@ -68,7 +68,7 @@ func TestCommandsEscapeUntrustedText(t *testing.T) {
 		f.ok(oddText, "produce", "orders", "-D", "|", "-k", "k", "-H", oddText+"="+oddText)
 		inactive := oddText + "\xff"
 		f.createGroups(inactive)
-		member := f.oddClient(kgo.ConsumerGroup(oddText), kgo.ConsumeTopics("orders"))
+		member := f.oddClient(kgo.ConsumerGroup(oddText), kgo.InstanceID(oddText), kgo.ConsumeTopics("orders"))
 		if err := member.PollFetches(t.Context()).Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -92,6 +92,8 @@ func TestCommandsEscapeUntrustedText(t *testing.T) {
 			{[]string{"group", "list"}, all, 0},
 			{[]string{"group", "describe", oddText, inactive}, all, 0},
 			{[]string{"group", "offsets", inactive}, "wide json jsonl yaml", 0},
+			{[]string{"group", "remove-members", oddText, "--member", oddText}, "", exitNotFound},
+			{[]string{"group", "remove-members", oddText, "--instance", oddText, "--dry-run"}, all, 0},
 			{[]string{"group", "seek", inactive, "--to", "start"}, all, 0},
 			{[]string{"txn", "list"}, all, 0},
 			{[]string{"txn", "describe", oddText}, all, 0},

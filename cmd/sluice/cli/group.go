@@ -19,7 +19,7 @@ func (e *env) groupCommand() *cobra.Command {
 		RunE:    e.noun,
 	}
 	cmd.AddCommand(e.groupListCommand(), e.groupDescribeCommand(), e.groupSeekCommand(),
-		e.groupDeleteCommand(), e.groupOffsetsCommand(), e.groupDeleteOffsetsCommand())
+		e.groupDeleteCommand(), e.groupOffsetsCommand(), e.groupDeleteOffsetsCommand(), e.groupRemoveMembersCommand())
 	return cmd
 }
 

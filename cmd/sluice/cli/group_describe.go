@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -99,6 +100,9 @@ func (e *env) progressText(w io.Writer, p *groups.Progress) {
 	for _, m := range p.Silent {
 		writeTo(w, "silent: %s\n", groups.Silence(m))
 	}
+	if len(p.Silent) > 0 && !strings.Contains(p.Text, groups.RemoveSilent) {
+		writeTo(w, "  to do: to end the wait, run %s\n", groups.RemoveSilent)
+	}
 	if p.Kind != "" {
 		writeTo(w, "cause: %s %s\n", p.Title(), p.Text)
 	}
@@ -148,8 +152,11 @@ func (e *env) groupPageText(w io.Writer, wide bool, pages []groups.Detail) {
 		if wide {
 			writeTo(w, "protocol: %s %s\ncoordinator: %d\n", p.ProtocolType, p.Protocol, p.Coordinator)
 			for _, m := range p.Members {
-				writeTo(w, "member: %s at %s, client %s, %s\n", m.ID, m.Host, m.ClientID,
-					count(int64(m.Partitions), "partition"))
+				writeTo(w, "member: %s at %s, client %s, %s", m.ID, m.Host, m.ClientID, count(int64(m.Partitions), "partition"))
+				if m.InstanceID != "" {
+					writeTo(w, ", instance %s", m.InstanceID)
+				}
+				fmt.Fprintln(w)
 			}
 		}
 		e.progressText(w, p.Progress)

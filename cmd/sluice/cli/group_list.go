@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,7 +20,8 @@ func (e *env) groupListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List groups with their type and lag",
+		Short:   "List groups with their type, their lag and its cause",
+		Long:    `The table has the cause for the ten groups with the most lag, and "?" for the others.`,
 		Example: `  sluice group list
   sluice group list --state empty
   sluice group list --type share
@@ -51,7 +53,11 @@ func (e *env) groupListCommand() *cobra.Command {
 						e.say("some lag is unknown: %v", err)
 					}
 				}
-				return cmp.Or(show(e, form, groupListing(), rows), err)
+				var causes map[string]groups.Cause
+				if isTable(form) { // A diagnosis reads records, which a script that polls the lag should not cause.
+					causes = groups.Causes(ctx, c.service(), withKnownLag(rows), e.now())
+				}
+				return cmp.Or(show(e, form, groupListing(), groupRows(rows, causes)), err)
 			})
 		},
 	}
@@ -79,21 +85,46 @@ func wantedState(states []string, state string) bool {
 	return len(states) == 0
 }
 
-func groupListing() listing[groups.Group] {
-	return listing[groups.Group]{
-		name: func(g groups.Group) string { return g.Name },
-		columns: []column[groups.Group]{
-			{head: "NAME", cell: func(g groups.Group) string { return g.Name }},
-			{head: "STATE", cell: func(g groups.Group) string { return g.State }},
-			{head: "PROTOCOL", cell: func(g groups.Group) string { return g.ProtocolType }},
-			{head: "TYPE", cell: func(g groups.Group) string { return g.Type }},
-			{head: "COORDINATOR", cell: func(g groups.Group) string { return strconv.Itoa(int(g.Coordinator)) }, wide: true},
-			{head: "LAG", cell: func(g groups.Group) string {
+// withKnownLag omits the groups with a partition that is offline or hidden from the user, which a diagnosis cannot tell apart.
+func withKnownLag(all []groups.Group) []groups.Group {
+	return slices.DeleteFunc(slices.Clone(all), func(g groups.Group) bool { return g.Lag == nil })
+}
+
+// groupRow is a group with the cause of its lag.
+type groupRow struct {
+	groups.Group
+	cause string
+}
+
+func groupRows(all []groups.Group, causes map[string]groups.Cause) (rows []groupRow) {
+	for _, g := range all {
+		row := groupRow{Group: g}
+		if cause, explained := causes[g.Name]; explained {
+			row.cause = cause.Label()
+		} else if g.MayLag() {
+			row.cause = "?"
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func groupListing() listing[groupRow] {
+	return listing[groupRow]{
+		name: func(g groupRow) string { return g.Name },
+		columns: []column[groupRow]{
+			{head: "NAME", cell: func(g groupRow) string { return g.Name }},
+			{head: "STATE", cell: func(g groupRow) string { return g.State }},
+			{head: "PROTOCOL", cell: func(g groupRow) string { return g.ProtocolType }},
+			{head: "TYPE", cell: func(g groupRow) string { return g.Type }},
+			{head: "COORDINATOR", cell: func(g groupRow) string { return strconv.Itoa(int(g.Coordinator)) }, wide: true},
+			{head: "LAG", cell: func(g groupRow) string {
 				if g.Lag == nil {
 					return "-"
 				}
 				return strconv.FormatInt(*g.Lag, 10)
 			}},
+			{head: "CAUSE", cell: func(g groupRow) string { return g.cause }},
 		},
 	}
 }

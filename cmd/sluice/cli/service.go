@@ -43,6 +43,7 @@ func remedy(p service.Problem, name string) string {
 		service.UserExists:         `change the password with "sluice user password"`,
 		service.LockTooLong:        "to raise the upper bound, run: sluice config set broker group.share.max.record.lock.duration.ms=" + name,
 		service.QueueInUse:         "to delete it anyway, add --force",
+		service.GroupHasMembers:    "a crashed member stays until its session timeout, unless you run: sluice group remove-members --silent " + shellArg(name),
 	}[p]
 }
 

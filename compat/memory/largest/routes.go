@@ -84,6 +84,7 @@ var Routes = map[string]Route{
 	"/groups/seek": takesLargeForm, "/groups/delete-offsets": takesLargeForm, "/queues/redrive": takesLargeForm, "/queues/discard": takesLargeForm,
 	"/topics-new": takesForm, "/topics/{topic}/view": takesForm, "/topics/{topic}/add-partitions": takesForm, "/topics/{topic}/delete": takesForm,
 	"/topics/{topic}/settings/edit": takesForm, "/groups/delete": takesForm, "/groups/settings/edit": takesForm, "/transactions/end": takesForm,
+	"/groups/remove-members": takesForm,
 	"/brokers/settings/edit": takesForm, "/security/password": takesForm, "/security/delete-user": takesForm,
 	"/security/acls/create": takesForm, "/security/acls/delete": takesForm, "/security/quotas/edit": takesForm,
 	"/security/take-over": takesForm, "/brokers/reassignments": {}, "/brokers/balance": {}, "/brokers/drain": takesForm, "/mirrors/create": takesForm,

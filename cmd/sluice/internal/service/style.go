@@ -16,6 +16,7 @@ const (
 	UserExists
 	LockTooLong
 	QueueInUse
+	GroupHasMembers
 )
 
 // Style adapts error messages to a front end. The zero value gives messages that name no command or flag.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
@@ -83,7 +84,11 @@ func seekGroup(r *request) (*dialog, error) {
 		}
 		c.warning = fmt.Sprintf("Compared with its committed offsets, the group will read %s again and skip %s.",
 			plural(repeated, "record"), count(skipped))
-		c.effect, c.done = []block{t}, "Reset the offsets of "+plural(len(plan.Moves), "partition")+"."
+		for _, warning := range plan.MetadataWarnings() {
+			c.effect = append(c.effect, notice{Tone: warn, Text: strings.ToUpper(warning[:1]) + warning[1:] + "."})
+		}
+		c.effect = append(c.effect, t)
+		c.done = "Reset the offsets of " + plural(len(plan.Moves), "partition") + "."
 		c.apply = func() error { return plan.Apply(r.ctx, r.client) }
 		return c, err
 	}
@@ -129,5 +134,38 @@ func deleteGroup(r *request) (*dialog, error) {
 			apply: func() error { return groups.Delete(r.ctx, r.client, name) },
 		}
 		return c, unchanged(r, c, "group", c.warning)
+	}}, nil
+}
+
+// removeMembers removes the member that the request names, or else the silent ones.
+func removeMembers(r *request) (*dialog, error) {
+	return &dialog{title: "Remove members", back: r.groupLink(), plan: func() (*change, error) {
+		removal := groups.Removal{Group: r.get("name"), MemberIDs: r.http.Form["member"], Silent: !r.http.Form.Has("member")}
+		plan, err := removal.Plan(r.ctx, r.client)
+		if err != nil {
+			return nil, err
+		}
+		if len(plan.Members) == 0 {
+			return nil, service.Errorf(service.Conflict, "no member is silent, so nothing was done")
+		}
+
+		t := newTable("", "Client ID", "Member ID", "Host", "Status")
+		var ids []string
+		for _, m := range plan.Members {
+			t.add(long(m.ClientID).noting(m.InstanceID), code(m.ID), text(m.Host), text(m.Status()))
+			ids = append(ids, m.ID)
+		}
+
+		c := &change{
+			warning: "This removes " + plural(len(ids), "member") + " and starts a rebalance. Committed offsets stay. " +
+				"A member that is still running joins again, and the records that it had not committed are read again.",
+			effect: []block{t},
+		}
+		c.apply = func() error {
+			removed, err := plan.Apply(r.ctx, r.client)
+			c.done = "Removed " + plural(len(removed), "member") + "."
+			return err
+		}
+		return c, unchanged(r, c, "group", fmt.Sprintf("%q", ids))
 	}}, nil
 }

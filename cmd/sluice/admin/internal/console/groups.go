@@ -43,7 +43,7 @@ func groupList(r *request) (*page, error) {
 		p.add(notice{warn, "Some lag is not available.", errorText(err)})
 	}
 	if r.has("sort") {
-		slices.SortStableFunc(all, byLag)
+		slices.SortStableFunc(all, groups.Group.CompareLag)
 	}
 	return p.add(groupTable(r, all)), nil
 }
@@ -102,35 +102,22 @@ func groupTable(r *request, all []groups.Group) *table {
 	return t
 }
 
-// maxDiagnosed bounds the groups of a list whose lag is explained, because each needs a read of its first unread records.
-const maxDiagnosed = 10
-
 // lagCauses returns the causes of the groups with the most lag, and for other groups with lag a link to their page.
 func lagCauses(r *request, shown []groups.Group) map[string]cell {
 	cells := make(map[string]cell)
-	var names []string
-	for _, g := range slices.SortedStableFunc(slices.Values(shown), byLag) {
-		if g.Members != nil && (g.Lag == nil || *g.Lag > 0) {
-			names, cells[g.Name] = append(names, g.Name), cell{Text: "Explain", URL: groupURL(g.Name)}
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	ctx, cancel := service.Optional(r.ctx)
-	defer cancel()
-	details, _ := groups.Diagnose(ctx, r.client, names[:min(len(names), maxDiagnosed)], r.now) // After an error the links remain.
-	for _, g := range details {
-		if p := g.Progress; p != nil && p.Kind == "" {
-			cells[g.Name] = text("Keeping up")
-		} else if p != nil {
-			cells[g.Name] = badged(badge{strings.TrimSuffix(p.Title(), "."), causeTone(p.Cause)})
+	causes := groups.Causes(r.ctx, r.client, shown, r.now)
+	for _, g := range shown {
+		switch cause, explained := causes[g.Name]; {
+		case cause.Kind != "":
+			cells[g.Name] = badged(badge{cause.Label(), causeTone(cause)})
+		case explained:
+			cells[g.Name] = text(cause.Label())
+		case g.MayLag():
+			cells[g.Name] = cell{Text: "Explain", URL: groupURL(g.Name)}
 		}
 	}
 	return cells
 }
-
-func byLag(a, b groups.Group) int { return cmp.Compare(orZero(b.Lag), orZero(a.Lag)) }
 
 // groupPage returns the heading and tabs that all pages of a group share.
 func groupPage(r *request) *page {
@@ -249,11 +236,25 @@ func lagTopicCell(l groups.Lag) cell {
 	return c
 }
 
+// memberTable lists the members, and after them the unused member ids.
 func memberTable(r *request, g *groups.Detail) *table {
-	t := newTable("Members", "Client ID", "Member ID", "Host", "Partitions")
+	t := newTable("Members", "Client ID", "Member ID", "Host", "Partitions", "")
 	t.Empty = empty{"No members", "No consumer is running in this group."}
-	for _, m := range paginate(r, t, g.Members) {
-		t.add(long(m.ClientID).noting(m.InstanceID), code(m.ID), text(strings.TrimPrefix(m.Host, "/")), number(count(m.Partitions)))
+	removal := func(pairs ...string) string {
+		return address("/groups/remove-members", append([]string{"name", g.Name}, pairs...)...)
+	}
+
+	if g.Progress != nil && len(g.Progress.Silent) > 0 {
+		t.Actions = r.changes(to("Remove silent members", removal()))
+	}
+
+	for _, m := range paginate(r, t, g.Leavers()) {
+		host := text(m.Host)
+		if m.SilentMs > 0 {
+			host = host.noting(m.Status())
+		}
+		t.add(long(m.ClientID).noting(m.InstanceID), code(m.ID), host, number(count(m.Partitions)),
+			actionCell(r.changes(to("Remove", removal("member", m.ID)))))
 	}
 	return t
 }

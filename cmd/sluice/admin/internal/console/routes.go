@@ -104,6 +104,7 @@ func dialogs(records, transactions func(handler) handler) map[string]handler {
 		"/queues/replay":                      serveDialog(replayQueue),
 		"/groups/seek":                        serveDialog(seekGroup),
 		"/groups/delete-offsets":              serveDialog(deleteOffsets),
+		"/groups/remove-members":              serveDialog(removeMembers),
 		"/groups/delete":                      serveDialog(deleteGroup),
 		"/groups/settings/edit":               serveDialog(groupSettings.edit),
 		"/queues/redrive":                     records(serveDialog(redriveQueue)),

@@ -780,6 +780,8 @@ components:
         host: {type: string}
         silent_ms: {type: integer, format: int64}
         session_timeout_ms: {type: integer, format: int64}
+        wait_ms: {type: integer, format: int64, description: how much longer the group waits at most}
+        unused: {type: boolean, description: a member id with which no member has joined}
     GroupProblem:
       type: object
       description: A reason why a queue makes no progress, or why acked retention keeps its records.
@@ -839,6 +841,7 @@ components:
         offset: {type: integer, format: int64}
         leader_epoch: {type: integer, format: int32}
         metadata: {type: string}
+        metadata_base64: {type: string, format: byte, description: the bytes of metadata that is not UTF-8}
     Seek:
       type: object
       description: Give exactly one of to, by and to_group. topics maps names to partitions; an empty list means the whole topic.

@@ -45,7 +45,8 @@ func PlanDelete(ctx context.Context, c *service.Client, names []string) ([]Loss,
 func Delete(ctx context.Context, c *service.Client, name string) error {
 	err := c.Groups().Delete(ctx, name)
 	if errors.Is(err, kerr.NonEmptyGroup) {
-		return service.Codef(service.Conflict, kerr.NonEmptyGroup, "delete group %q: a member has joined; stop it first", name)
+		return service.Codef(service.Conflict, kerr.NonEmptyGroup, "delete group %q: a member has joined; stop it first%s", name,
+			c.Style.Advice(service.GroupHasMembers, name))
 	}
 	return service.Explain("delete group "+c.Style.Name(name), err, "")
 }
@@ -94,7 +95,8 @@ func (d OffsetDeletion) Apply(ctx context.Context, c *service.Client) error {
 	got.EachError(func(topic string, partition int32, err error) {
 		if errors.Is(err, kerr.GroupSubscribedToTopic) {
 			errs = append(errs, service.Codef(service.Conflict, kerr.GroupSubscribedToTopic,
-				"delete offsets of group %q: a member is subscribed to topic %s; stop it first", d.Name, topic))
+				"delete offsets of group %q: a member is subscribed to topic %s; stop it first%s", d.Name, topic,
+				c.Style.Advice(service.GroupHasMembers, d.Name)))
 		} else {
 			errs = append(errs, service.Explain(fmt.Sprintf("delete the offset of %s/%d", topic, partition), err, ""))
 		}

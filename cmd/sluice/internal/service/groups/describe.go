@@ -58,6 +58,8 @@ type Lag struct {
 	BlockedBy *Blocker `json:"blocked_by,omitempty"`
 	// OnlyMarkers is true if the lag was read, and is only transaction markers and aborted records.
 	OnlyMarkers bool `json:"-"`
+	// memberID identifies a sole Member, whose name other members may share.
+	memberID string
 }
 
 // Describe returns the named groups, sorted by name. Time lags count from now.
@@ -158,6 +160,9 @@ func detailOf(g groupadmin.Group, lags []groupadmin.PartitionLag) Detail {
 		row := Lag{
 			Topic: l.Topic, Partition: l.Number, Committed: l.Position, Start: l.Start, End: l.End, Lag: l.Lag,
 			Member: wording.SomeOf(names),
+		}
+		if len(l.Members) == 1 {
+			row.memberID = l.Members[0].ID
 		}
 		p.Lag += row.Lag
 		p.Partitions = append(p.Partitions, row)

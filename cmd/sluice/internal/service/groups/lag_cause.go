@@ -96,7 +96,7 @@ func lagCause(g *Detail, p *pace) Cause {
 		return c
 	}
 	if c.Kind == "" || c.Kind == "catching_up" {
-		return c
+		return cmp.Or(p.silence, c)
 	}
 	return cmp.Or(p.silence, p.churn, c)
 }
@@ -168,10 +168,14 @@ func evidentCause(g *Detail) Cause {
 	case g.Lag == 0:
 	case slices.ContainsFunc(g.Problems, func(p Problem) bool { return p.Stops(g.Name) }):
 		return Cause{"blocked", "The queue cannot deliver or finish some records; its problems give the reason."}
-	case slices.Contains([]string{"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"}, g.State):
+	case isRebalancing(g.State):
 		return Cause{"rebalancing", "Members are waiting for their partitions."}
 	}
 	return Cause{}
+}
+
+func isRebalancing(state string) bool {
+	return slices.Contains([]string{"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"}, state)
 }
 
 // deletedCause reports committed offsets before the log start. Some of the missing offsets may have held no record.

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/quota"
 )
 
-// A partition is blamed if it has hotPercent of a group's lag, and at least minHotLag records.
+// A partition or member is blamed if it has hotPercent of a group's lag, and at least minHotLag records.
 const hotPercent, minHotLag = 90, 100
 
 // slowAdvice says what would help a group that does not keep up.
@@ -22,6 +22,9 @@ func slowAdvice(g *Detail, p *pace) string {
 	}
 	if uneven := g.UnevenAssignment(); uneven != "" {
 		return " " + uneven
+	}
+	if slow := slowMemberText(g); slow != "" {
+		return slow
 	}
 	if idle, _ := g.idleMembers(); idle > 0 {
 		return fmt.Sprintf(" No partition is left for %d of %d members. Speed up the consumers, or add partitions.", idle, len(g.Members))
@@ -116,11 +119,42 @@ func hotPartitionText(g *Detail) string {
 	}
 
 	text := fmt.Sprintf(" Partition %s/%d has %d %% of the lag, and only one consumer can read it. "+
-		"Speed that consumer up, or spread the keys more evenly.", hot.Topic, hot.Partition, percent)
+		"Speed up %s, or spread the keys more evenly.", hot.Topic, hot.Partition, percent, cmp.Or(g.readerOf(hot), "that consumer"))
 	if ofMember > 1 && len(g.Members) < len(g.Partitions) {
 		text += " More consumers could only take over its other partitions."
 	}
 	return text
+}
+
+// slowMemberText names a member that has nearly all of the lag, although other members have partitions too.
+func slowMemberText(g *Detail) string {
+	lagOf := make(map[string]int64)
+	var slowest Lag
+	for _, l := range g.Partitions {
+		if l.memberID == "" {
+			continue
+		}
+		lagOf[l.memberID] += l.Lag
+		if lagOf[l.memberID] > lagOf[slowest.memberID] {
+			slowest = l
+		}
+	}
+
+	lag := lagOf[slowest.memberID]
+	percent := int(100 * float64(lag) / float64(max(g.Lag, 1)))
+	if len(lagOf) < 2 || lag < minHotLag || percent < hotPercent {
+		return ""
+	}
+	return fmt.Sprintf(" Member %s has %d %% of the lag. Find what slows it, or whether its partitions get more records than the others.",
+		g.readerOf(slowest), percent)
+}
+
+// readerOf names the member that reads a partition. It adds the member id if another member has the same name.
+func (g *Detail) readerOf(l Lag) string {
+	if slices.ContainsFunc(g.Partitions, func(other Lag) bool { return other.Member == l.Member && other.memberID != l.memberID }) {
+		return l.Member + " (" + l.memberID + ")"
+	}
+	return l.Member
 }
 
 // blockedText names a transaction by its id, or else by its producer. Either can be hidden, or arrive too late.

@@ -51,22 +51,6 @@ func stalledPartitions(g *Detail, p *pace) (stalled []Lag, slots int) {
 	return stalled, slots
 }
 
-// Silence describes a member that has stopped its heartbeats.
-func Silence(m activity.SilentMember) string {
-	return fmt.Sprintf("%s@%s has sent no heartbeat for %s, and is removed after %s",
-		m.ClientID, m.Host, seconds(float64(m.SilentMs/1000)), seconds(float64(m.TimeoutMs/1000)))
-}
-
-// silenceCause names a silent member that has partitions, or that holds up a rebalance.
-func silenceCause(g *Detail, silent []activity.SilentMember) Cause {
-	for _, s := range silent {
-		if g.State != "Stable" || slices.ContainsFunc(g.Members, func(m Member) bool { return m.ID == s.ID && m.Partitions > 0 }) {
-			return Cause{"stopped", "Member " + Silence(s) + ". Look for a crash, a long pause or a network fault."}
-		}
-	}
-	return Cause{}
-}
-
 func stallCause(stalled []Lag, slots int) Cause {
 	l := stalled[0]
 	where := fmt.Sprint("at offset ", l.Committed)

@@ -1,8 +1,12 @@
 package groups
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
+	"time"
+	"unicode/utf8"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -52,6 +56,43 @@ func AddLag(ctx context.Context, c *service.Client, rows []Group) error {
 	return err
 }
 
+// MayLag reports whether a group with its lag is worth a diagnosis.
+func (g Group) MayLag() bool {
+	return g.Members != nil && (g.Lag == nil || *g.Lag > 0 || isRebalancing(g.State))
+}
+
+// CompareLag orders groups by descending lag.
+func (g Group) CompareLag(other Group) int {
+	return cmp.Compare(*cmp.Or(other.Lag, new(int64)), *cmp.Or(g.Lag, new(int64)))
+}
+
+// maxDiagnosed bounds the groups of a list whose lag is explained, because each needs a read of its first unread records.
+const maxDiagnosed = 10
+
+// Causes explains the groups with the most lag. It omits those that it cannot explain quickly.
+func Causes(ctx context.Context, c *service.Client, rows []Group, now time.Time) map[string]Cause {
+	var names []string
+	for _, g := range slices.SortedStableFunc(slices.Values(rows), Group.CompareLag) {
+		if g.MayLag() && len(names) < maxDiagnosed {
+			names = append(names, g.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	details, _ := Diagnose(ctx, c, names, now)
+	causes := make(map[string]Cause)
+	for _, g := range details {
+		if g.Progress != nil {
+			causes[g.Name] = g.Progress.Cause
+		}
+	}
+	return causes
+}
+
 // Offset is a committed offset, or the start offset of a share partition.
 type Offset struct {
 	Topic       string `json:"topic"`
@@ -59,6 +100,8 @@ type Offset struct {
 	Offset      int64  `json:"offset"`
 	LeaderEpoch int32  `json:"leader_epoch"`
 	Metadata    string `json:"metadata"`
+	// MetadataBase64 has metadata that is not UTF-8, which JSON cannot hold as a string.
+	MetadataBase64 []byte `json:"metadata_base64,omitempty"`
 }
 
 // Offsets returns the offsets of a group, sorted by partition.
@@ -67,7 +110,11 @@ func Offsets(ctx context.Context, c *service.Client, name string) ([]Offset, err
 	all := make([]Offset, 0, len(found))
 	for _, p := range found.Sorted() {
 		o := found[p]
-		all = append(all, Offset{p.Topic, p.Number, o.Offset, o.LeaderEpoch, o.Metadata})
+		row := Offset{Topic: p.Topic, Partition: p.Number, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
+		if !utf8.ValidString(o.Metadata) {
+			row.MetadataBase64 = []byte(o.Metadata)
+		}
+		all = append(all, row)
 	}
 	return all, err
 }

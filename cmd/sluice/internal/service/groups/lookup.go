@@ -70,8 +70,8 @@ func RequireEmpty(c *service.Client, g groupadmin.Group, verb string) error {
 	if len(names) > shown {
 		names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))
 	}
-	return service.Codef(service.Conflict, kerr.NonEmptyGroup, "%s group %q: it has %s (%s); stop them first", verb, g.Name,
-		wording.Count(int64(len(g.Members)), "active member"), strings.Join(names, ", "))
+	return service.Codef(service.Conflict, kerr.NonEmptyGroup, "%s group %q: it has %s (%s); stop them first%s", verb, g.Name,
+		wording.Count(int64(len(g.Members)), "active member"), strings.Join(names, ", "), c.Style.Advice(service.GroupHasMembers, g.Name))
 }
 
 // ProtectProgress rejects an action of a group in some topics, if the group stores the progress of redrive for one of them.

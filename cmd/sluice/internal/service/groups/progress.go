@@ -1,11 +1,12 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -49,14 +50,14 @@ func (c Cause) Title() string {
 	return strings.ToUpper(c.Kind[:1]) + strings.ReplaceAll(c.Kind[1:], "_", " ") + "."
 }
 
+// Label returns the kind for a cell of a table.
+func (c Cause) Label() string { return cmp.Or(strings.TrimSuffix(c.Title(), "."), "Keeping up") }
+
 // Explain sets Progress and Rebalances from the brokers' report.
 func (g *Detail) Explain(report *activity.Report, now time.Time) {
 	g.Rebalances = report.Rebalances[g.Name]
 	p := paceOf(g, report)
-	var d activity.Deadlines
-	if i := slices.IndexFunc(report.Deadlines, func(d activity.Deadlines) bool { return d.Group == g.Name }); i >= 0 {
-		d = report.Deadlines[i]
-	}
+	d := deadlinesOf(report, g.Name)
 	p.churn, p.silence = constantRebalancing(g, now), silenceCause(g, d.Silent)
 	g.Progress = &Progress{
 		Cause: lagCause(g, &p), Consumed: p.meanConsumed, Produced: p.meanProduced, SampledMs: int64(p.samples) * activity.Interval.Milliseconds(),
@@ -79,22 +80,27 @@ func Diagnose(ctx context.Context, c *service.Client, names []string, now time.T
 		return details, err
 	}
 
-	for i := range details {
-		report, failure := details[i].askProgress(ctx, c)
-		if errors.Is(failure, context.DeadlineExceeded) { // Each further group could wait as long.
-			break
+	var timedOut atomic.Bool // Each further group could wait as long.
+	roundtrip.Each(ctx, details, func(ctx context.Context, d *Detail) {
+		if timedOut.Load() {
+			return
 		}
-		if failure == nil {
-			details[i].Explain(report, now)
+		if report, failure := d.askProgress(ctx, c); failure == nil {
+			d.Explain(report, now)
+		} else if errors.Is(failure, context.DeadlineExceeded) {
+			timedOut.Store(true)
 		}
-	}
+	})
 	return details, err
 }
 
 func (g *Detail) askProgress(ctx context.Context, c *service.Client) (*activity.Report, error) {
 	ctx, cancel := service.Optional(ctx)
 	defer cancel()
+	return queryProgress(ctx, c, g.Coordinator, g)
+}
 
+func queryProgress(ctx context.Context, c *service.Client, coordinator int32, g *Detail) (*activity.Report, error) {
 	q := ext.ProgressQuery{Group: g.Name}
 	if g.Type == string(groupadmin.Share) {
 		q.Topics = g.Topics()
@@ -102,7 +108,7 @@ func (g *Detail) askProgress(ctx context.Context, c *service.Client) (*activity.
 	req := kmsg.NewPtrDescribeClusterRequest()
 	ext.Progress.PutQuery(&req.UnknownTags, q)
 
-	resp, err := req.RequestWith(ctx, c.Broker(int(g.Coordinator)))
+	resp, err := req.RequestWith(ctx, c.Broker(int(coordinator)))
 	if err != nil {
 		return nil, err
 	}
