@@ -74,7 +74,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-libraries race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age bench-readme diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-libraries race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -272,8 +272,6 @@ bench-zones: $(if $(SLUICE_BIN),,build) $(SEAWEEDFS)/installed ## replication be
 bench-age: $(if $(SLUICE_BIN),,build) ## CPU and heap after one and ten weeks of history; fails if they grow too much (BENCH="-age-scale 0.05")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -age $(BENCH)
-
-bench-readme: bench-manual
 
 diff: ## responses compared field by field with those recorded from Apache Kafka 4.4
 	$(GO) test -count=1 ./compat/diff

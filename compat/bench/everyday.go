@@ -5,12 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -49,28 +45,6 @@ func everyday(brokers int) []benchCase {
 	add("keyed 1 KiB, 16 KiB batches, 300 partitions", smallBatches, rate.atLeast(1.5), cpu)
 	add("kafka-producer-perf-test, 1 KiB, 12 partitions", loadOptions{Kind: "perf-test", Partitions: 12, Size: 1024, Records: 600_000}, rate, cpu)
 	return all
-}
-
-var perfTestSummary = regexp.MustCompile(`(?m)^(\d+) records sent, ([\d.]+) records/sec.* 99th`)
-
-// perfTest runs Kafka's producer-perf-test with the Java producer's defaults, and takes the rate from its summary.
-func perfTest(o loadOptions) (loadResult, error) {
-	var sent atomic.Int64
-	s, err := o.begin(&sent)
-	if err != nil {
-		return loadResult{}, err
-	}
-	out, err := exec.Command(kafkaTool(), "producer-perf-test", "--bootstrap-server", o.Address, "--topic", o.Topic,
-		"--num-records", fmt.Sprint(o.Records), "--record-size", fmt.Sprint(o.Size), "--throughput", "-1").CombinedOutput()
-	summary := perfTestSummary.FindStringSubmatch(string(out))
-	if err != nil || summary == nil || summary[1] != fmt.Sprint(o.Records) {
-		return loadResult{}, errors.Join(err, fmt.Errorf("producer-perf-test did not send %d records:\n%s", o.Records, out))
-	}
-	sent.Store(o.Records)
-	r, err := s.end()
-	perSecond, parseErr := strconv.ParseFloat(summary[2], 64)
-	r.Seconds = float64(o.Records) / perSecond
-	return r, errors.Join(err, parseErr)
 }
 
 // floorCase compares the latency of one waiting client with its lower bound: one round trip plus one fdatasync.

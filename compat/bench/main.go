@@ -101,8 +101,6 @@ func parse(args []string) (settings, error) {
 	f.BoolVar(&s.kafka, "kafka", true, "run Kafka too")
 	f.BoolVar(&s.apart, "apart", false, "give each of several brokers a file system of its own, if the user may make one")
 	f.BoolVar(&s.manual, "manual", false, "measure the manual's figures for a local disk, and print their rows; -only then chooses parts by name")
-	f.BoolVar(&s.manual, "readme", false, "an alias of -manual")
-	f.Duration("within", 0, "ignored, because -manual has no optional parts")
 	f.Var(&s.distances, "distances", "run the cases at a distance, with these round trips between brokers: milliseconds, with commas")
 	f.BoolVar(&s.zones, "zones", false, "compare direct replication with replication through the bucket, with a network namespace per zone")
 	f.BoolVar(&s.expansion, "expansion", false, "measure one busy topic before and after three brokers join three, on the volumes of -volume")
@@ -114,7 +112,7 @@ func parse(args []string) (settings, error) {
 	s.steady.register(f)
 	s.volume.register(f)
 	err := f.Parse(args)
-	s.volume.on = s.volume.on || s.full.on || s.expansion
+	s.volume.on = s.volume.on || s.volume.perfTest || s.full.on || s.expansion
 	return s, err
 }
 

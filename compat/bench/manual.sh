@@ -14,6 +14,8 @@ go_bench() {
 
 measure() {
   case $1 in
+  perf-test-local) bin/bench -perf-test -volume-mibps 0 -warm 3m -only 'RF 1, (1|12|300) |RF 3' "${more[@]}" ;;
+  perf-test-volume) bin/bench -perf-test -volume-gb 1 -warm 3m "${more[@]}" ;;
   local) bin/bench -manual -spell 3s -warm 20m -samples 5 -gb 5 -relaxed=false -catch-up 0 -paced 0 -steady-pairs 3 "${more[@]}" ;;
   requests) bin/bench -only '^requests' "${more[@]}" ;;
   storm) TMPDIR=/dev/shm bin/bench -only storm -kafka=false -with sluice.memory.limit.bytes=1073741824 "${more[@]}" ;;
@@ -33,7 +35,7 @@ measure() {
 
 # The flags in $BENCH mean something else in each part, so without a choice of parts they apply to the first alone.
 [ $# -gt 0 ] || [ ${#more[@]} = 0 ] || set -- local
-[ $# -gt 0 ] || set -- local requests storm cache deployed volume full distance zones age schemas scale lookup
+[ $# -gt 0 ] || set -- perf-test-local perf-test-volume local requests storm cache deployed volume full distance zones age schemas scale lookup
 
 failed=
 for part; do

@@ -23,6 +23,7 @@ import (
 // volumeSettings are the flags of -volume.
 type volumeSettings struct {
 	on, replay  bool
+	perfTest    bool
 	connections int
 	gigabytes   float64
 	device      volume.Options
@@ -30,6 +31,7 @@ type volumeSettings struct {
 
 func (s *volumeSettings) register(f *flag.FlagSet) {
 	f.BoolVar(&s.on, "volume", false, "measure the rows for a cloud volume instead of the other cases; needs root, /dev/fuse and xfsprogs")
+	f.BoolVar(&s.perfTest, "perf-test", false, "like -volume, but with the rows of kafka-producer-perf-test")
 	f.Float64Var(&s.gigabytes, "volume-gb", 3, "with -volume, GB to write in each run, over all replicas; the volumes take that much memory, and 3 GB more")
 	f.BoolVar(&s.replay, "volume-replay", true, "with -volume, end the runs of some rows with kill -9 and a start")
 	f.IntVar(&s.connections, "volume-connections", 100, "with -volume, connections that each wait for their batch")
@@ -39,6 +41,10 @@ func (s *volumeSettings) register(f *flag.FlagSet) {
 }
 
 func (s volumeSettings) String() string {
+	if s.perfTest {
+		return fmt.Sprintf("kafka-producer-perf-test writes %g GB over all replicas in records of %d bytes, or 1/%d of that if Kafka syncs. %s",
+			s.gigabytes, perfRecordBytes, syncedDivisor, s.disk())
+	}
 	return fmt.Sprintf("%g GB over all replicas, from %d connections with one acks=all request in flight on each. %s", s.gigabytes, s.connections, s.disk())
 }
 
@@ -49,16 +55,21 @@ func (s volumeSettings) disk() string {
 	return "All brokers share the machine's disk."
 }
 
-// volumeRow is a pre-encoded load on brokers that each have their own volume.
+// volumeRow is a load on brokers that each have their own volume.
 type volumeRow struct {
 	brokers, partitions int
 	kib                 int  // of a batch
 	json                bool // which the producer does not compress; otherwise the values are random
 	two                 bool // the write-ahead log has a second volume; Kafka has no such row
 	replay              bool // the run ends with kill -9 and a start
+	perfTest            bool // Kafka's tool writes; otherwise the batches are pre-encoded
+	kafkaSyncs          bool // with flush.messages=1; Sluice has no such row
 }
 
-func volumeRows() []volumeRow {
+func (s volumeSettings) rows() []volumeRow {
+	if s.perfTest {
+		return perfTestRows()
+	}
 	return []volumeRow{
 		{brokers: 1, partitions: 300, kib: 16},
 		{brokers: 1, partitions: 300, kib: 16, two: true},
@@ -74,6 +85,9 @@ func volumeRows() []volumeRow {
 }
 
 func (r volumeRow) key() string {
+	if r.perfTest {
+		return fmt.Sprintf("producer-perf-test, RF %d, %d partitions, batches of %d KiB", r.brokers, r.partitions, r.kib)
+	}
 	values, where := "random", "one volume"
 	if r.json {
 		values = "JSON"
@@ -87,6 +101,7 @@ func (r volumeRow) key() string {
 // volumeResult is one run. Its Seconds include the final sync.
 type volumeResult struct {
 	loadResult
+	finalSync     time.Duration
 	replay, start time.Duration // from the exec after kill -9
 }
 
@@ -102,13 +117,15 @@ type volumeStage struct {
 // runVolume measures the rows whose names match.
 func (s settings) runVolume(t *table, binary string, only *regexp.Regexp) (err error) {
 	for _, n := range []int{1, 3} {
-		rows := slices.DeleteFunc(volumeRows(), func(r volumeRow) bool { return r.brokers != n || !only.MatchString(r.key()) })
+		rows := slices.DeleteFunc(s.volume.rows(), func(r volumeRow) bool { return r.brokers != n || !only.MatchString(r.key()) })
 		if len(rows) > 0 {
 			stage := volumeStage{settings: s, binary: binary, dir: filepath.Join(s.dir, fmt.Sprint("of-", n))}
 			err = errors.Join(err, stage.run(t, rows))
 		}
 	}
-	err = errors.Join(err, s.runBackground(t, binary, only))
+	if !s.volume.perfTest {
+		err = errors.Join(err, s.runBackground(t, binary, only))
+	}
 	if err == nil && len(t.rows) == 0 {
 		return fmt.Errorf("no row of -volume matches %q", only)
 	}
@@ -151,11 +168,17 @@ func (s *volumeStage) run(t *table, rows []volumeRow) (err error) {
 		}
 	}
 
+	if s.volume.perfTest {
+		if err := s.addBandwidth(t); err != nil {
+			return err
+		}
+	}
+
 	ours, err := s.measureRows(rows, s.onSluice)
 	theirs, kafkaErr := s.measureKafka(rows)
 	for _, r := range rows {
 		if len(ours[r]) > 0 {
-			s.addRow(t, r, map[string][]volumeResult{strict.name: ours[r], unsynced.name: theirs[r]})
+			s.addRow(t, r, map[string][]volumeResult{strict.name: ours[r], unsynced.name: theirs[r], flushed.name: theirs[r.withKafkaSyncing()]})
 		}
 	}
 	return errors.Join(err, kafkaErr)
@@ -199,6 +222,9 @@ func (s *volumeStage) addRow(t *table, r volumeRow, results map[string][]volumeR
 	add(figure("device writes per second and broker", "%.0f"),
 		func(v volumeResult) float64 { return float64(v.Device.Requests) / v.Seconds / float64(r.brokers) }, systems)
 	add(cpu, func(v volumeResult) float64 { return v.cpuPerGB() }, systems)
+	if r.perfTest {
+		addPerfTestLines(t, r, results)
+	}
 	if r.replay && s.volume.replay {
 		add(figure("cold start after kill -9: replayed, s", "%.1f"), func(v volumeResult) float64 { return v.replay.Seconds() }, 1)
 		add(figure("cold start after kill -9: serving, s", "%.1f"), func(v volumeResult) float64 { return v.start.Seconds() }, 1)
@@ -220,7 +246,7 @@ func (s *volumeStage) measureKafka(all []volumeRow) (volumeRuns, error) {
 	if err := s.volumes.unlimited(func() error { return s.warmKafka(rows) }); err != nil {
 		return nil, err
 	}
-	return s.measureRows(rows, s.onKafka)
+	return s.measureRows(append(rows, syncingRows(rows)...), s.onKafka)
 }
 
 // warmKafka writes a third of each row's bytes in each step.
@@ -229,9 +255,7 @@ func (s *volumeStage) warmKafka(rows []volumeRow) error {
 	for _, r := range rows {
 		steps = append(steps, func(time.Duration) error {
 			err := s.kafka.withTopic(r.partitions, unsynced.config, func(topic string) error {
-				o := s.volume.load(s.kafka, r, topic)
-				o.Bytes = s.volume.bytes(r.brokers) / 3
-				_, err := generate(o)
+				_, err := s.volume.send(s.kafka, r, topic, s.volume.bytes(r.brokers)/3)
 				return err
 			})
 			return errors.Join(err, s.volumes.trim())
@@ -243,8 +267,12 @@ func (s *volumeStage) warmKafka(rows []volumeRow) error {
 }
 
 func (s *volumeStage) onKafka(r volumeRow, _ bool) (result volumeResult, err error) {
-	err = s.kafka.withTopic(r.partitions, unsynced.config, func(topic string) (err error) {
-		result.loadResult, err = s.write(s.kafka, r, topic, nil)
+	m := unsynced
+	if r.kafkaSyncs {
+		m = flushed
+	}
+	err = s.kafka.withTopic(r.partitions, m.config, func(topic string) (err error) {
+		result, err = s.write(s.kafka, r, topic, nil)
 		return err
 	})
 	return result, err
@@ -283,7 +311,7 @@ func (s *volumeStage) onSluice(r volumeRow, profiled bool) (result volumeResult,
 		during = benchCase{name: r.key(), load: loadOptions{Spell: time.Duration(s.volume.gigabytes*2+1) * time.Second}}.profiler(b, strict, s.settings)
 	}
 	if err == nil {
-		result.loadResult, err = s.write(b, r, topic, during)
+		result, err = s.write(b, r, topic, during)
 	}
 	if err == nil && r.replay && s.volume.replay {
 		if err = s.crash(b, r, topic); err == nil {
@@ -297,25 +325,37 @@ func (s volumeSettings) load(b *system, r volumeRow, topic string) loadOptions {
 	return loadOptions{Kind: "sustained", Partitions: r.partitions, Waiting: s.connections, Size: 1024, PerBatch: r.kib, JSON: r.json}.against(b, topic)
 }
 
-// write warms a system up, and then measures a run between two syncs.
-func (s *volumeStage) write(b *system, r volumeRow, topic string, during func()) (loadResult, error) {
-	o := s.volume.load(b, r, topic)
-	o.Bytes = max(s.volume.bytes(r.brokers)/16, int64(r.partitions)*256<<10) // The write-ahead log reaches its size.
-	if _, err := generate(o); err != nil {
-		return loadResult{}, err
+// send writes so many bytes of values.
+func (s volumeSettings) send(b *system, r volumeRow, topic string, size int64) (loadResult, error) {
+	if r.perfTest {
+		return generate(r.perfTestLoad(size).against(b, topic))
+	}
+
+	o := s.load(b, r, topic)
+	o.Bytes = size
+	return generate(o)
+}
+
+// write measures a run between two syncs. Before a pre-encoded load, the write-ahead log reaches its size.
+// Kafka's tool meets a new broker, as it does for a user.
+func (s *volumeStage) write(b *system, r volumeRow, topic string, during func()) (volumeResult, error) {
+	size := s.volume.bytes(r.brokers)
+	if !r.perfTest {
+		if _, err := s.volume.send(b, r, topic, max(size/16, int64(r.partitions)*256<<10)); err != nil {
+			return volumeResult{}, err
+		}
 	}
 	if _, err := s.settle(); err != nil {
-		return loadResult{}, err
+		return volumeResult{}, err
 	}
 	before := s.written()
 	if during != nil {
 		go during()
 	}
-	o.Bytes = s.volume.bytes(r.brokers)
-	result, err := generate(o)
+	result, err := s.volume.send(b, r, topic, size)
 	took, syncErr := s.settle()
 	result.Seconds, result.Device = result.Seconds+took.Seconds(), s.written().since(before)
-	return result, cmp.Or(err, syncErr)
+	return volumeResult{loadResult: result, finalSync: took}, cmp.Or(err, syncErr)
 }
 
 // settle returns how long it takes to sync everything, including the batches that Sluice still holds in memory.
