@@ -149,7 +149,7 @@ func TestSelectorsNameWhatExists(t *testing.T) {
 func TestWrittenCases(t *testing.T) {
 	t.Parallel()
 	promtool(t, "check", "rules", rulesFile())
-	promtool(t, "test", "rules", "testdata/cases.yaml", "testdata/days.yaml")
+	promtool(t, "test", "rules", "testdata/cases.yaml", "testdata/days.yaml", "testdata/two_faults.yaml")
 }
 
 // These types are promtool's format of tests.

@@ -28,7 +28,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: s, severity: critical}
             exp_annotations:
-              summary: s does not have exactly one active controller.
+              summary: s has no active controller.
               description: >-
                 Metadata cannot change, and partitions may be offline. Check that a majority of the brokers is running and connected.
                 a is down.

@@ -9,16 +9,32 @@ groups:
       - alert: SluiceNoController
         # If only the scrape of the controller fails, the other nodes still report that they have one.
         expr: >-
-          sum by (job) (kafka_controller_kafkacontroller_activecontrollercount or 0 * sluice_build_info) != 1 and on (job) sluice_build_info
+          sum by (job) (kafka_controller_kafkacontroller_activecontrollercount or 0 * sluice_build_info) == 0 and on (job) sluice_build_info
           unless on (job) (up == 0 and on (job)
           (kafka_controller_kafkacontroller_activecontrollercount unless on (job, instance) sluice_problems{kind="no_controller"}))
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} does not have exactly one active controller."
+          summary: "{{ $labels.job }} has no active controller."
           description: >-
             Metadata cannot change, and partitions may be offline. Check that a majority of the brokers is running and connected.
             {{- range printf `up{job=%q} == 0` $labels.job | query | sortByLabel `instance` }} {{ .Labels.instance }} is down.{{ end }}
+      - alert: SluiceSeveralControllers
+        # It explains no other fault, so it holds back nothing.
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) > 1 and on (job) sluice_build_info
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} active controllers."
+          description: "Its nodes belong to different clusters, or one is scraped twice. Check their seeds, and scrape each cluster as its own job."
+      - alert: SluiceNoTargets
+        # A pod that cannot be scheduled is not a target. After a deliberate removal, the alert ends in an hour.
+        expr: count by (job) (last_over_time(sluice_build_info[1h])) unless on (job) (up or sluice_build_info)
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus no longer finds any node of {{ $labels.job }}."
+          description: "Check that the pods are running, and Prometheus's service discovery."
       - alert: SluiceOfflinePartitions
         expr: sum by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0 and on (job) sluice_build_info
         for: 1m
@@ -57,12 +73,20 @@ groups:
           summary: "Prometheus cannot scrape {{ $labels.instance }}."
           description: "Check the broker's process and log, and the address and login with which Prometheus scrapes it. If its disk or machine is lost, see sluice docs maintain#replace-a-dead-broker."
       - alert: SluiceBrokerFenced
-        # The broker responds to Prometheus, or it is no longer a target, like a pod that cannot be scheduled.
+        # The broker responds to Prometheus, or it is no longer a target, like a pod that cannot be scheduled. An alert
+        # that fired while the broker was still connected does not explain it.
         expr: >-
           max by (job, node) (sluice_peer_up == 0 and on (job, instance) kafka_controller_kafkacontroller_fencedbrokercount > 0)
-          unless on (job) count by (job) (ALERTS{alertstate="firing", alertname="SluiceBrokerDown"})
-          >= max by (job) (kafka_controller_kafkacontroller_fencedbrokercount)
-          unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|OfflinePartitions|UnderMinISR)"}
+          unless on (job, node) (
+          sluice_peer_up and on (job) (
+          count by (job) (ALERTS{alertstate="firing", alertname="SluiceBrokerDown"}) >= max by (job) (kafka_controller_kafkacontroller_fencedbrokercount)
+          or ALERTS{alertstate="firing", alertname=~"Sluice(NoController|OfflinePartitions|UnderMinISR)"})
+          unless on (job, node) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"}
+          unless on (job, node) (
+          sluice_peer_up offset 10m == 1
+          and on (job) ALERTS{alertstate="firing", alertname=~"Sluice(OfflinePartitions|UnderMinISR|BrokerDown)"} offset 10m
+          unless on (job) (ALERTS{alertstate="firing", alertname=~"Sluice(OfflinePartitions|UnderMinISR|BrokerDown)"}
+          unless ALERTS{alertstate="firing"} offset 10m)))
         for: 3m
         labels: {severity: critical}
         annotations:
@@ -93,7 +117,8 @@ groups:
       - alert: SluiceOfflineReplicas
         expr: >-
           kafka_server_replicamanager_offlinereplicacount > 0 and on (job) sluice_build_info
-          unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|OfflinePartitions|UnderMinISR|DiskFull)"}
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|OfflinePartitions|UnderMinISR)"}
+          unless on (job, instance) ALERTS{alertstate="firing", alertname="SluiceDiskFull"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -128,7 +153,8 @@ groups:
       - alert: SluiceCertificateExpiring
         expr: >-
           sluice_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
-          unless on (job) ALERTS{alertstate="firing", alertname="SluiceProblem", kind=~"(peer_)?certificate_expired"}
+          unless (sluice_tls_certificate_expiry_timestamp_seconds < time()
+          and on (job) ALERTS{alertstate="firing", alertname="SluiceProblem", kind=~"(peer_)?certificate_expired"})
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -188,9 +214,11 @@ groups:
           summary: "Mirror {{ $labels.mirror }} is failing to copy from its source."
           description: "Run sluice mirror status."
       - alert: SluiceObjectStorageUnusable
+        # Only the report of the broker that is cut off is an effect of SluiceBrokerFenced.
         expr: >-
-          min by (job) (sluice_remote_owned) == 0
-          unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|BrokerFenced)"}
+          min by (job) (sluice_remote_owned
+          unless on (job, instance) (sluice_problems{kind="no_controller"} and on (job) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"})) == 0
+          unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -217,8 +245,10 @@ groups:
           description: "They would be lost with the cluster. Run sluice remote status."
       - alert: SluiceBackupLate
         expr: >-
-          max by (job) (sluice_remote_backup_age_seconds) > 2 * max by (job) (sluice_remote_upload_interval_seconds) + 60
-          unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|BrokerFenced|ObjectStorageUnusable)"}
+          max by (job) (sluice_remote_backup_age_seconds
+          unless on (job, instance) (sluice_problems{kind="no_controller"} and on (job) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"}))
+          > 2 * max by (job) (sluice_remote_upload_interval_seconds) + 60
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|ObjectStorageUnusable)"}
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -228,14 +258,15 @@ groups:
         # These warnings put records at risk. A slow disk comes and goes with the load, so a short gap does not count.
         expr: >-
           max by (job, kind) (max_over_time(sluice_problems{severity="warning",
-          kind=~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing"}[3m])) > 0
+          kind=~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing"}[3m])
+          unless on (job, instance, kind) (
+          sluice_problems{kind="disk_filling"}
+          and on (job, instance) ALERTS{alertstate="firing", alertname=~"Sluice(DiskFull|DiskFilling)"}
+          or sluice_problems{kind="background_job_failing"}
+          and on (job, instance) ALERTS{alertstate="firing", alertname=~"Sluice(DiskFull|OfflineReplicas)"})) > 0
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
           unless on (job, kind) (
-          sluice_problems{kind="disk_filling"}
-          and on (job) ALERTS{alertstate="firing", alertname=~"Sluice(DiskFull|DiskFilling)"}
-          or sluice_problems{kind="background_job_failing"}
-          and on (job) ALERTS{alertstate="firing", alertname=~"Sluice(DiskFull|OfflineReplicas)"}
-          or sluice_problems{kind="disk_slow"}
+          sluice_problems{kind="disk_slow"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceUnderReplicated"}
           or sluice_problems{kind="repair_lacks_space"}
           and on (job) ALERTS{alertstate="firing", alertname=~"Sluice(OfflinePartitions|UnderMinISR|BrokerDown|BrokerFenced)"})
