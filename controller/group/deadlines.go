@@ -10,8 +10,8 @@ import (
 // A member is silent after half of its session timeout without a heartbeat. If its interval is known, silentMs or two
 // intervals are enough, whichever is longer. A client uses a new member ID at once, so that is silent after unusedMs.
 //
-// A classic member chooses its interval, which a new coordinator never learns if the member is dead. The longest interval
-// of the other members then stands in. If there is none, silentMs is enough while a rebalance waits for the member.
+// A classic member chooses its interval, which a new coordinator never learns if the member is dead. Without an interval,
+// silentMs is enough only while a rebalance waits for the member.
 const silentMs, unusedMs = 30_000, 5000
 
 // Deadlines is what a group will lose if nothing changes.
@@ -54,13 +54,8 @@ func (m *Machine) deadlines(id string) (d Deadlines) {
 }
 
 func silentMembers(sessions []shard.Session, now int64) (silent []SilentMember) {
-	var usualIntervalMs int64
 	for _, s := range sessions {
-		usualIntervalMs = max(usualIntervalMs, s.IntervalMs)
-	}
-
-	for _, s := range sessions {
-		if now-s.HeardAt <= patienceMs(s, usualIntervalMs) {
+		if now-s.HeardAt <= patienceMs(s) {
 			continue
 		}
 		end := s.HeardAt + s.TimeoutMs
@@ -80,15 +75,19 @@ func silentMembers(sessions []shard.Session, now int64) (silent []SilentMember) 
 }
 
 // patienceMs returns the time without a heartbeat after which a member is silent.
-func patienceMs(s shard.Session, usualIntervalMs int64) int64 {
-	intervalMs := cmp.Or(s.IntervalMs, usualIntervalMs)
+func patienceMs(s shard.Session) int64 {
 	switch {
 	case s.Unused:
 		return min(s.TimeoutMs/2, unusedMs)
-	case intervalMs == 0 && s.AwaitedUntil == 0:
+	case s.IntervalMs == 0 && s.AwaitedUntil == 0:
 		return s.TimeoutMs / 2
 	}
-	return min(s.TimeoutMs/2, max(silentMs, 2*intervalMs))
+
+	patience := min(s.TimeoutMs/2, max(silentMs, 2*s.IntervalMs))
+	if s.IntervalMs < s.TimeoutMs { // A longer one includes the wait for a rebalance.
+		patience = max(patience, s.IntervalMs+min(s.IntervalMs, s.TimeoutMs-s.IntervalMs)/4) // The next heartbeat must be overdue.
+	}
+	return patience
 }
 
 // OnExpiry sets the function that receives expired offsets, before their deletion is committed. It must not block.

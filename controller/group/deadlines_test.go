@@ -66,21 +66,43 @@ func TestSilenceDependsOnTheHeartbeatInterval(t *testing.T) {
 	}
 }
 
-func TestUnknownIntervalIsThatOfTheOtherMembers(t *testing.T) {
+func TestUnknownIntervalIsThatOfTheOtherClassicMembers(t *testing.T) {
+	for interval, want := range map[int64]int64{3000: 30_000, 100_000: 150_000} {
+		r := newRebalanceRig(t, shard.Classic)
+		r.machine.env.Rebalances.Notify = nil
+		r.join()
+		r.join()
+		for _, m := range r.members {
+			m.session = 300_000
+		}
+		for !r.members[0].synced || !r.members[1].synced {
+			r.expect(1)
+		}
+		for range 2 {
+			r.members[0].poll(r.shardRig)
+			r.advance(interval)
+		}
+
+		for _, s := range r.machine.find("g").Sessions() {
+			if got := patienceMs(s); got != want {
+				t.Errorf("with a heartbeat every %d ms, %s is silent after %d ms, want %d", interval, s.Member, got, want)
+			}
+		}
+	}
+}
+
+func TestSilenceWithoutAnInterval(t *testing.T) {
 	dead := shard.Session{Member: "dead", TimeoutMs: 1_800_000}
 	awaited := dead
 	awaited.AwaitedUntil = 300_000
-	other := func(intervalMs int64) shard.Session {
-		return shard.Session{Member: "other", HeardAt: 59_000, TimeoutMs: 1_800_000, IntervalMs: intervalMs}
-	}
+	modern := shard.Session{Member: "modern", HeardAt: 59_000, TimeoutMs: 45_000, IntervalMs: 5000}
 
 	for name, c := range map[string]struct {
 		sessions []shard.Session
 		waitMs   int64 // 0 if no member is silent
 	}{
 		"alone":                    {[]shard.Session{dead}, 0},
-		"others are frequent":      {[]shard.Session{dead, other(3000)}, 1_740_000},
-		"others are rare":          {[]shard.Session{awaited, other(100_000)}, 0},
+		"in a consumer group":      {[]shard.Session{dead, modern}, 0},
 		"a rebalance waits for it": {[]shard.Session{awaited}, 240_000},
 	} {
 		var got int64
@@ -89,6 +111,14 @@ func TestUnknownIntervalIsThatOfTheOtherMembers(t *testing.T) {
 		}
 		if got != c.waitMs {
 			t.Errorf("%s: the group waits %d ms for silent members, want %d", name, got, c.waitMs)
+		}
+	}
+}
+
+func TestMemberIsNotSilentBetweenItsHeartbeats(t *testing.T) {
+	for intervalMs, want := range map[int64]int64{3000: 22_500, 30_000: 33_750, 44_000: 44_250, 100_000: 22_500} {
+		if got := patienceMs(shard.Session{TimeoutMs: 45_000, IntervalMs: intervalMs}); got != want {
+			t.Errorf("with a heartbeat every %d ms, a member is silent after %d ms, want %d", intervalMs, got, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -33,13 +34,18 @@ func (g *group) Sessions() (all []shard.Session) {
 		joinEndsAt = g.phaseEndsAt
 	}
 
+	var usualIntervalMs int64 // stands in for an unknown one
+	for _, mb := range g.members {
+		usualIntervalMs = max(usualIntervalMs, mb.longestInterval)
+	}
+
 	for _, mb := range g.members {
 		if mb.join != 0 || mb.sync != 0 {
 			continue
 		}
 		s := shard.Session{
 			Member: mb.id, Client: shard.Client{ID: mb.clientID, Host: mb.host},
-			HeardAt: mb.heardAt, TimeoutMs: int64(mb.sessionTimeout), IntervalMs: mb.longestInterval,
+			HeardAt: mb.heardAt, TimeoutMs: int64(mb.sessionTimeout), IntervalMs: cmp.Or(mb.longestInterval, usualIntervalMs),
 		}
 		switch {
 		case mb.pending:
