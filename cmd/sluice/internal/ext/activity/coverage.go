@@ -31,9 +31,9 @@ func (r *Roster) Record(slot Slot, active []int32) {
 
 // Coverage tells in which slots of a query a sum over the brokers is complete.
 type Coverage struct {
-	incomplete []bool
+	Incomplete []bool `json:"incomplete"`
 	// Lost lists the brokers whose earlier samples are gone.
-	Lost []int32
+	Lost []int32 `json:"-"`
 }
 
 // Cover compares the roster with the brokers' reports.
@@ -45,17 +45,17 @@ func (r *Roster) Cover(q Query, reports map[int32]Report) Coverage {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := Coverage{incomplete: make([]bool, min(max(q.Slots, 0), Slots))}
-	for i := range c.incomplete {
-		active, known := r.slots[q.Until-Slot(len(c.incomplete)-1-i)]
-		c.incomplete[i] = !known
+	c := Coverage{Incomplete: make([]bool, min(max(q.Slots, 0), Slots))}
+	for i := range c.Incomplete {
+		active, known := r.slots[q.Until-Slot(len(c.Incomplete)-1-i)]
+		c.Incomplete[i] = !known
 
 		for _, broker := range active {
 			values := totals[broker]
 			if i < len(values) && values[i] != Unknown {
 				continue
 			}
-			c.incomplete[i] = true
+			c.Incomplete[i] = true
 
 			// A single late sample leaves a gap, but is no loss.
 			gone := !slices.ContainsFunc(values[:min(i+2, len(values))], func(v float32) bool { return v != Unknown })
@@ -71,8 +71,8 @@ func (r *Roster) Cover(q Query, reports map[int32]Report) Coverage {
 // Only returns a sum over the brokers without its incomplete slots. The values end at the query's last slot.
 func (c Coverage) Only(values []float32) []float32 {
 	values = slices.Clone(values)
-	for age := 1; age <= min(len(values), len(c.incomplete)); age++ {
-		if c.incomplete[len(c.incomplete)-age] {
+	for age := 1; age <= min(len(values), len(c.Incomplete)); age++ {
+		if c.Incomplete[len(c.Incomplete)-age] {
 			values[len(values)-age] = Unknown
 		}
 	}

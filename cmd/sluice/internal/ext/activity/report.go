@@ -91,7 +91,7 @@ type Report struct {
 	// Missing lists the brokers that did not respond.
 	Missing []int32 `json:"-"`
 	// Coverage is set by the broker that has added up the reports.
-	Coverage Coverage `json:"-"`
+	Coverage Coverage `json:"coverage,omitzero"`
 	// Commits are those that Query.Progress selects.
 	Commits []Commit `json:"commits,omitempty"`
 	// Stalls are those that Query.Progress selects.

@@ -20,6 +20,8 @@ const (
 	usualLagSeconds = 10
 	// maxMarkers is the largest lag that is taken for transaction markers alone.
 	maxMarkers = 100
+	// samplingError is the part of the traffic that looks consumed, because traffic and lag are not sampled at the same instant.
+	samplingError = 0.01
 )
 
 // pace is the recent progress of a group, in offsets per second.
@@ -48,6 +50,7 @@ func paceOf(g *Detail, report *activity.Report) pace {
 	known := report.GroupConsumed(g.Name)
 	if share {
 		known = report.Produced(g.Topics())
+		lag = report.Coverage.Only(lag) // Both are sums over the leaders, whose samples end with their processes.
 	}
 	p := pace{consumed: slices.Repeat([]float32{activity.Unknown}, len(lag)), stalls: report.Stalls, throttles: report.Throttles}
 	p.produced = slices.Clone(p.consumed)
@@ -74,9 +77,19 @@ func paceOf(g *Detail, report *activity.Report) pace {
 			p.meanConsumed, p.meanProduced, p.samples = p.meanConsumed+float64(consumed), p.meanProduced+float64(produced), p.samples+1
 		}
 	}
-	n := float64(max(p.samples, 1))
-	p.meanConsumed, p.meanProduced = max(p.meanConsumed/n, 0), max(p.meanProduced/n, 0)
+	p.meanConsumed, p.meanProduced = meanRate(p.meanConsumed, p.samples), meanRate(p.meanProduced, p.samples)
+	if share && len(g.Members) == 0 && p.meanConsumed < samplingError*p.meanProduced {
+		p.meanConsumed = 0
+	}
 	return p
+}
+
+// meanRate returns the mean of a sum of rates. A derived rate is inexact, so less than half a record in all is none.
+func meanRate(sum float64, samples int) float64 {
+	if sum*activity.Interval.Seconds() < 0.5 {
+		return 0
+	}
+	return sum / float64(samples)
 }
 
 // Topics returns the topics of the group's partitions.

@@ -56,3 +56,23 @@ func TestLagCause(t *testing.T) {
 		}
 	}
 }
+
+func TestIdleShareGroupConsumesNothing(t *testing.T) {
+	for _, c := range []struct {
+		members        int
+		rate, measured float32
+	}{{1, 2, 2.00004}, {0, 2, 2.00004}, {0, 1000, 1000.5}} {
+		g := &Detail{Name: "g", Type: "share", Members: make([]Member, c.members), Lag: 5000, Partitions: []Lag{{Topic: "t", End: 5000, Lag: 5000}}}
+		lag := activity.Series{Key: activity.Key{Metric: activity.Lag, Topic: "t", Group: "g"}}
+		in := activity.Series{Key: activity.Key{Metric: activity.RecordsIn, Topic: "t"}}
+		for i := range 20 {
+			lag.Values = append(lag.Values, 5*c.rate*float32(i))
+			in.Values = append(in.Values, c.measured)
+		}
+
+		p := paceOf(g, &activity.Report{Series: []activity.Series{lag, in}})
+		if cause := lagCause(g, &p); Rate(p.meanConsumed) != "0/s" || cause.Kind != "stopped" {
+			t.Errorf("%+v: consumes %s, with the cause %v", c, Rate(p.meanConsumed), cause)
+		}
+	}
+}
