@@ -87,9 +87,9 @@ func countRoundTrips(t *testing.T, brokers int) {
 	}{
 		{"topic list", "jobs", 3},
 		{"topic describe t", "12 records", 7},
-		{"group list -o jsonl", `"modern".*"lag":11\b`, 15},
-		{"group list", `modern +Empty +consumer +consumer +11 +Stopped\n`, 27}, // The causes cost one group describe.
-		{"group describe classic", `lag 11\n[^?]*$`, 12}, // One is for a progress query that must be repeated.
+		{"group list", `modern +Empty +consumer +consumer +11\n`, 15},
+		{"group list -o wide", `modern +Empty +consumer +consumer +\d +11 +Stopped\n`, 27}, // The causes cost one group describe.
+		{"group describe classic", `lag 11\n[^?]*$`, 12},                                   // One is for a progress query that must be repeated.
 		{"group describe modern", `lag 11\n[^?]*$`, 13},
 		{"cluster status", "all replicas in sync", 9},
 		{"cluster health", "^healthy", 12},
@@ -141,7 +141,7 @@ func TestDistantUserWithTLSAndLogin(t *testing.T) {
 		for _, c := range [][2]string{
 			{"cluster health", "^healthy: 3 brokers up"},
 			{"group describe classic modern", `^classic: .*\n(rates.*\n)?last commit[^?]*\nmodern: .*\n(rates.*\n)?last commit[^?]*$`},
-			{"group list", `classic +119 +Stopped\n.*consumer +119 +Stopped\n$`},
+			{"group list -o wide", `classic +\d +119 +Stopped\n.*consumer +\d +119 +Stopped\n$`},
 			{"consume t -e", `^([ab]\n){120}$`},
 			{"topic describe t", "120 records"},
 		} {

@@ -226,7 +226,7 @@ func TestDeadMemberIsNamedAndRemovedThroughFailovers(t *testing.T) {
 		defer stop()
 		time.Sleep(45 * time.Second)
 		o.Expect(0, `cause: Stopped\. Member app@.* remove-members GROUP --silent`, "group describe classic")
-		o.Expect(0, `classic +PreparingRebalance +consumer +classic +1 +Stopped\n`, "group list")
+		o.Expect(0, `classic +PreparingRebalance +consumer +classic +\d +1 +Stopped\n`, "group list -o wide")
 
 		o.killLeader("__consumer_offsets")
 		o.Expect(0, "removed 1 member", "group remove-members classic --instance pod-0")
@@ -354,6 +354,6 @@ func TestSlowMemberIsNamed(t *testing.T) {
 			slow.PollRecords(o.Context(), 4)
 		}
 		o.Expect(0, `cause: Slow\. .* Member slow@\S+ has \d+ % of the lag\.`, "group describe g")
-		o.Expect(0, `CAUSE\ng +Stable +consumer +classic +\d+ +Slow\n`, "group list")
+		o.Expect(0, `CAUSE\ng +Stable +consumer +classic +\d +\d+ +Slow\n`, "group list -o wide")
 	})
 }

@@ -38,7 +38,12 @@ func TestDeniedElementsLeaveTheRestOfAList(t *testing.T) {
 		s.Sluice("acl create --principal mona --deny --operation describe --topic hidden --group secret --group secret-jobs")
 
 		mona, web := s.As(s.issuer, "mona"), s.bearer(s.issuer.Token("mona"))
-		mona.Expect(0, `(?s)some lag is unknown: .* group "secret" is missing.*; 3 groups failed.*\nclassic [^\n]* - +\?\n.*\nopen [^\n]* 5 +Stopped\n`, "group list")
+		mona.Expect(0, `(?s)some lag is unknown: .* group "secret" is missing.*; 3 groups failed.*\nclassic [^\n]* - +\?\n.*\nopen [^\n]* 5 +Stopped\n`,
+			"group list -o wide")
+		if r := mona.Try("group describe classic"); strings.Contains(r.Stdout, "cause:") ||
+			!strings.Contains(r.Stderr, "the lag of hidden/0 is unknown: you may not describe the topic") {
+			t.Errorf("a group that reads a hidden topic: %+v", r)
+		}
 		mona.Expect(0, `(?s)"name": "jobs",[^}]*"lag": 3.*"name": "secret-jobs",[^}]*"lag": null`, "queue list -o json")
 		listed := web.expect("/api/v1/groups", http.StatusOK, "")
 		for group, lag := range map[string]string{"open": "5", "jobs": "3", "secret": "null", "classic": "null", "share": "null"} {

@@ -56,7 +56,9 @@ func (e *env) groupPages(ctx context.Context, c *client, names []string) ([]grou
 			e.say("note: group %s: %s", page.Name, uneven)
 		}
 		for _, r := range page.Partitions {
-			if r.End < 0 {
+			if r.Denied {
+				e.say("the lag of %s/%d is unknown: you may not describe the topic", r.Topic, r.Partition)
+			} else if r.End < 0 {
 				e.say("the lag of %s/%d is unknown: the partition is unavailable", r.Topic, r.Partition)
 			}
 		}

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -20,8 +19,8 @@ func (e *env) groupListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List groups with their type, their lag and its cause",
-		Long:    `The table has the cause for the ten groups with the most lag, and "?" for the others.`,
+		Short:   "List groups with their type and lag",
+		Long:    `With -o wide, the table has the cause for the ten groups with the most lag, and "?" for the others.`,
 		Example: `  sluice group list
   sluice group list --state empty
   sluice group list --type share
@@ -54,8 +53,8 @@ func (e *env) groupListCommand() *cobra.Command {
 					}
 				}
 				var causes map[string]groups.Cause
-				if isTable(form) { // A diagnosis reads records, which a script that polls the lag should not cause.
-					causes = groups.Causes(ctx, c.service(), withKnownLag(rows), e.now())
+				if form == formWide { // A diagnosis reads records, and doubles the round trips.
+					causes = groups.Causes(ctx, c.service(), rows, e.now())
 				}
 				return cmp.Or(show(e, form, groupListing(), groupRows(rows, causes)), err)
 			})
@@ -83,11 +82,6 @@ func wantedState(states []string, state string) bool {
 		}
 	}
 	return len(states) == 0
-}
-
-// withKnownLag omits the groups with a partition that is offline or hidden from the user, which a diagnosis cannot tell apart.
-func withKnownLag(all []groups.Group) []groups.Group {
-	return slices.DeleteFunc(slices.Clone(all), func(g groups.Group) bool { return g.Lag == nil })
 }
 
 // groupRow is a group with the cause of its lag.
@@ -124,7 +118,7 @@ func groupListing() listing[groupRow] {
 				}
 				return strconv.FormatInt(*g.Lag, 10)
 			}},
-			{head: "CAUSE", cell: func(g groupRow) string { return g.cause }},
+			{head: "CAUSE", cell: func(g groupRow) string { return g.cause }, wide: true},
 		},
 	}
 }

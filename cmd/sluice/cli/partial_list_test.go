@@ -78,7 +78,7 @@ func TestFailingElementLeavesTheRestOfAList(t *testing.T) {
 		f.ok("", words("group seek bad --to start --topic t")...)
 		failing.Store(true)
 		for line, want := range map[string]string{
-			"group list":               `(?s)\ngood [^\n]* 2 +Stopped\n.*some lag is unknown.*"bad"`,
+			"group list":               `(?s)\ngood [^\n]* 2\n.*some lag is unknown.*"bad"`,
 			"cluster log-dirs -o json": `(?s)"topic": "t".*/offline on broker`,
 		} {
 			if r := f.run("", words(line)...); !regexp.MustCompile(want).MatchString(r.out + r.errOut) {

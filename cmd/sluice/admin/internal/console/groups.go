@@ -160,7 +160,9 @@ func groupDetail(r *request) (*page, error) {
 		if largest = max(largest, l.Lag); l.LagMs != nil && (l.Lag > 0 || g.Lag == 0) {
 			oldest = new(max(orZero(oldest), *l.LagMs))
 		}
-		if l.End < 0 {
+		if l.Denied {
+			lag.Note, lag.Tone = "without topics that you may not describe", warn
+		} else if l.End < 0 {
 			lag.Note, lag.Tone = "without unavailable partitions", warn
 		}
 	}

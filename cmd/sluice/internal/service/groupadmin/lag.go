@@ -23,6 +23,7 @@ type PartitionLag struct {
 	Start, End int64 // of the log; -1 if unavailable, and the lag is then 0
 	Lag        int64
 	Members    []Member // more than one only in a share group
+	Denied     bool     // The client may not describe the topic, so Start and End are -1.
 }
 
 // Lag returns, by group name, every partition of the topics that the group consumes or has positions in.
@@ -88,7 +89,7 @@ func lagOf(g Group, topics map[string]bool, positions Positions, logs logOffsets
 	}
 	var rows []PartitionLag
 	for _, p := range slices.SortedFunc(maps.Keys(members), ComparePartitions) {
-		row := PartitionLag{Partition: p, Position: -1, Members: members[p]}
+		row := PartitionLag{Partition: p, Position: -1, Members: members[p], Denied: logs.denied[p.Topic]}
 		row.Start, row.End = logs.bounds(p)
 		row.Lag = row.End - row.Start
 		if at, ok := positions[p]; ok {
@@ -99,7 +100,10 @@ func lagOf(g Group, topics map[string]bool, positions Positions, logs logOffsets
 	return rows
 }
 
-type logOffsets struct{ starts, ends kadm.ListedOffsets }
+type logOffsets struct {
+	starts, ends kadm.ListedOffsets
+	denied       map[string]bool
+}
 
 func (l logOffsets) partitions(topic string) []Partition {
 	var partitions []Partition
@@ -132,7 +136,15 @@ func (a Admin) logs(ctx context.Context, topics []string) (logs logOffsets, err 
 	)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) { // kadm fails all topics for one that is denied.
 		if allowed := a.withoutDenied(ctx, topics); len(allowed) < len(topics) {
-			return a.logs(ctx, allowed)
+			logs, err = a.logs(ctx, allowed)
+			logs.denied = make(map[string]bool)
+			for _, topic := range topics {
+				logs.denied[topic] = true
+			}
+			for _, topic := range allowed {
+				delete(logs.denied, topic)
+			}
+			return logs, err
 		}
 	}
 	return logs, cmp.Or(err, endsErr)

@@ -12,7 +12,7 @@ func TestTotalsAreTheSumsOfTheRows(t *testing.T) {
 	random, topics := rand.New(rand.NewPCG(1, 2)), []string{"a", "b", "deleted"}
 	partition := func() Partition { return Partition{topics[random.IntN(3)], random.Int32N(4)} }
 	for range 2000 {
-		logs := logOffsets{kadm.ListedOffsets{}, kadm.ListedOffsets{}}
+		logs := logOffsets{starts: kadm.ListedOffsets{}, ends: kadm.ListedOffsets{}}
 		for _, topic := range topics[:2] {
 			logs.starts[topic], logs.ends[topic] = make(map[int32]kadm.ListedOffset), make(map[int32]kadm.ListedOffset)
 			for n := range int32(3) {

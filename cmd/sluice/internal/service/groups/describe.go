@@ -58,6 +58,8 @@ type Lag struct {
 	BlockedBy *Blocker `json:"blocked_by,omitempty"`
 	// OnlyMarkers is true if the lag was read, and is only transaction markers and aborted records.
 	OnlyMarkers bool `json:"-"`
+	// Denied is true if End is -1 because the client may not describe the topic.
+	Denied bool `json:"-"`
 	// memberID identifies a sole Member, whose name other members may share.
 	memberID string
 }
@@ -159,7 +161,7 @@ func detailOf(g groupadmin.Group, lags []groupadmin.PartitionLag) Detail {
 		}
 		row := Lag{
 			Topic: l.Topic, Partition: l.Number, Committed: l.Position, Start: l.Start, End: l.End, Lag: l.Lag,
-			Member: wording.SomeOf(names),
+			Member: wording.SomeOf(names), Denied: l.Denied,
 		}
 		if len(l.Members) == 1 {
 			row.memberID = l.Members[0].ID

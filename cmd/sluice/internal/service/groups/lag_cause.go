@@ -169,7 +169,7 @@ func evidentCause(g *Detail) Cause {
 	for _, l := range g.Partitions {
 		where := fmt.Sprintf("%s/%d", l.Topic, l.Partition)
 		switch b := l.BlockedBy; {
-		case l.End < 0:
+		case l.End < 0 && !l.Denied:
 			return Cause{"blocked", "Partition " + where + " is unavailable. The health of the cluster shows why."}
 		case b != nil && b.Reached && (l.LagMs == nil || *l.LagMs > 1000*usualLagSeconds):
 			return Cause{"blocked", blockedText(l)}

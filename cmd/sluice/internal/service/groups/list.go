@@ -86,7 +86,8 @@ func Causes(ctx context.Context, c *service.Client, rows []Group, now time.Time)
 	details, _ := Diagnose(ctx, c, names, now)
 	causes := make(map[string]Cause)
 	for _, g := range details {
-		if g.Progress != nil {
+		partlyKnown := slices.ContainsFunc(g.Partitions, func(l Lag) bool { return l.Denied })
+		if g.Progress != nil && (g.Progress.Kind != "" || !partlyKnown) {
 			causes[g.Name] = g.Progress.Cause
 		}
 	}
