@@ -168,10 +168,11 @@ func (l *Log) timeFor(f *file) time.Duration {
 }
 
 // checkpointTime estimates how long the disk needs for the bytes of f, from the time for a MiB of zeros. A file that commits
-// extend gets no zeros, so only the time in which it has filled bounds the rate, down to 1 MiB/s.
+// extend gets no zeros, so only the time in which it has filled bounds the rate, down to 1 MiB/s. A few segments
+// fill their pieces early, and so leave little to a checkpoint.
 func (f *file) checkpointTime(perMiB, filledIn time.Duration) time.Duration {
 	usedMiB := f.used() >> 20
-	if f.limit > 0 && usedMiB > 0 {
+	if f.limit > 0 && usedMiB > 0 && len(f.segments) >= manySegments {
 		perMiB = max(perMiB, min(filledIn/time.Duration(usedMiB), time.Second))
 	}
 	return perMiB * time.Duration(usedMiB)

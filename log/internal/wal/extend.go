@@ -5,17 +5,12 @@ import (
 	"time"
 )
 
-// A round of manySegments and bulkBytes shows a bulk load on many partitions. If such a round overflows, it takes a disk
-// operation for each of them, and so starves the checkpoint that would free space.
+// A round of bulkBytes shows a bulk load. If such a round overflows, it takes a disk
+// operation for each of its partitions, and so starves the checkpoint that would free space.
 const bulkBytes = 256 << 10
 
 // MaxEntry is the size of the data for which MakeSpace provides.
 const MaxEntry = 96 << 10
-
-// demand is what Add was offered in this round, since the last commit.
-type demand struct{ entries, bytes int }
-
-func (d demand) isBulk() bool { return d.entries >= manySegments && d.bytes >= bulkBytes }
 
 // capacity is how much f may hold in its current use.
 func (f *file) capacity() int64 { return max(f.size, f.limit) }
@@ -34,12 +29,11 @@ func (l *Log) BeginRound() { l.round.begun.Store(true) }
 func (l *Log) noteDemandLocked(n int) {
 	m, f := &l.mu, l.mu.active
 	if l.round.begun.Swap(false) {
-		m.demand = demand{}
+		m.demand = 0
 	}
 
-	m.demand.entries++
-	m.demand.bytes += n
-	if f == nil || f.broken || (f.limit == 0 && !m.demand.isBulk()) {
+	m.demand += n
+	if f == nil || f.broken || (f.limit == 0 && m.demand < bulkBytes) {
 		return
 	}
 

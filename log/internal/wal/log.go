@@ -131,10 +131,10 @@ type Log struct {
 		frame                     []byte    // entries for the next commit, after space for the frame header
 		saved                     int       // what compression has saved in frame
 		pending                   []Segment // their segments
-		demand                    demand
-		scarce                    bool // the checkpoints of this bulk load lack disk operations
-		wanted                    bool // Add was called, so the files are needed
-		bypassed                  bool // see Bypass
+		demand                    int       // the bytes that Add was offered in this round, since the last commit
+		scarce                    bool      // the checkpoints of this bulk load lack disk operations
+		wanted                    bool      // Add was called, so the files are needed
+		bypassed                  bool      // see Bypass
 		err                       error
 	}
 }
@@ -259,7 +259,7 @@ func (l *Log) Discard() {
 }
 
 func (l *Log) discardLocked() {
-	l.mu.demand = demand{}
+	l.mu.demand = 0
 	clear(l.mu.pending)
 	l.mu.frame, l.mu.pending, l.mu.saved = l.mu.frame[:0], l.mu.pending[:0], 0
 }
