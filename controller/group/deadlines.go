@@ -84,7 +84,7 @@ func patienceMs(s shard.Session) int64 {
 	}
 
 	patience := min(s.TimeoutMs/2, max(silentMs, 2*s.IntervalMs))
-	if s.IntervalMs < s.TimeoutMs { // A longer one includes the wait for a rebalance.
+	if s.IntervalMs < s.TimeoutMs { // With a longer one, other requests have kept the session.
 		patience = max(patience, s.IntervalMs+min(s.IntervalMs, s.TimeoutMs-s.IntervalMs)/4) // The next heartbeat must be overdue.
 	}
 	return patience

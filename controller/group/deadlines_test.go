@@ -91,6 +91,35 @@ func TestUnknownIntervalIsThatOfTheOtherClassicMembers(t *testing.T) {
 	}
 }
 
+func TestRebalanceDoesNotLengthenTheInterval(t *testing.T) {
+	r := newRebalanceRig(t, shard.Classic)
+	r.machine.env.Rebalances.Notify = nil
+	settle := func() {
+		for slices.ContainsFunc(r.members, func(m *testMember) bool { return !m.synced }) {
+			r.expect(1)
+		}
+	}
+	r.join()
+	r.join()
+	settle()
+	r.members[0].poll(r.shardRig)
+	r.advance(1000)
+
+	r.join()
+	for _, i := range []int{2, 2, 0, 0} { // Each joins with its second request.
+		r.members[i].poll(r.shardRig)
+	}
+	r.advance(20_000)
+	settle()
+	r.members[0].poll(r.shardRig)
+
+	for _, s := range r.machine.find("g").Sessions() {
+		if s.Member == r.members[0].id && s.IntervalMs >= 20_000 {
+			t.Errorf("the member has an interval of %d ms", s.IntervalMs)
+		}
+	}
+}
+
 func TestSilenceWithoutAnInterval(t *testing.T) {
 	dead := shard.Session{Member: "dead", TimeoutMs: 1_800_000}
 	awaited := dead

@@ -181,6 +181,7 @@ func (m *Machine) answerJoin(g *group, mb *member, resp *kmsg.JoinGroupResponse)
 	}
 	m.env.Out.Reply(mb.join, resp)
 	mb.join = 0
+	mb.heartbeatAt = 0 // The wait for a rebalance is no heartbeat interval.
 	g.awaiting--
 }
 
