@@ -117,6 +117,25 @@ tests:
           - {labels: '{alertname="SluiceOfflineReplicas",instance="b"}', value: 1}
           - {labels: '{alertname="SluiceRisk",kind="background_job_failing"}', value: 1}
           - {labels: '{alertname="SluiceRisk",kind="disk_filling"}', value: 1}
+  - name: a full disk hides failing writes and a full log volume only on its own broker
+    interval: 1m
+    input_series:
+      - {series: 'sluice_build_info{job="own",instance="a"}', values: 1x70}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="own",instance="a"}', values: 1x70}
+      - {series: 'sluice_data_directory_low{job="own",instance="a"}', values: 1x70}
+      - {series: 'sluice_problems{job="own",instance="a",kind="writes_failing",severity="error"}', values: 1x70}
+      - {series: 'sluice_problems{job="own",instance="a",kind="wal_disk_full",severity="warning"}', values: 1x70}
+      - {series: 'sluice_build_info{job="other",instance="a"}', values: 1x70}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="other",instance="a"}', values: 1x70}
+      - {series: 'sluice_data_directory_low{job="other",instance="a"}', values: 1x70}
+      - {series: 'sluice_problems{job="other",instance="b",kind="writes_failing",severity="error"}', values: 1x70}
+      - {series: 'sluice_problems{job="other",instance="b",kind="wal_disk_full",severity="warning"}', values: 1x70}
+    promql_expr_test:
+      - expr: count by (job, kind) (ALERTS{alertstate="firing", kind!=""})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{job="other",kind="writes_failing"}', value: 1}
+          - {labels: '{job="other",kind="wal_disk_full"}', value: 1}
   - name: an expired certificate does not hide the next one to expire
     interval: 1m
     input_series:

@@ -277,7 +277,10 @@ groups:
           description: "Run sluice cluster health for the cause and the remedy."
       - alert: SluiceProblem
         expr: >-
-          max by (job, kind) (sluice_problems{severity="error"}) > 0
+          max by (job, kind) (sluice_problems{severity="error"}
+          unless on (job, instance, kind) (
+          sluice_problems{kind="writes_failing"}
+          and on (job, instance) ALERTS{alertstate="firing", alertname="SluiceDiskFull"})) > 0
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
           unless on (job, kind) (
           sluice_problems{kind=~"broker_fenced|controller_down"}
@@ -292,7 +295,7 @@ groups:
           and on (job) ALERTS{alertstate="firing", alertname=~"Sluice(OfflinePartitions|UnderMinISR|BrokerDown|BrokerFenced|DiskFull|OfflineReplicas|PeerUnreachable|UnderReplicated)"}
           or sluice_problems{kind="catching_up"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceRisk", kind="disk_slow"}
-          or sluice_problems{kind=~"disk_full|writes_failing|replica_unusable"}
+          or sluice_problems{kind=~"disk_full|replica_unusable"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceDiskFull"}
           or sluice_problems{kind="replica_unusable"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceOfflineReplicas"}
@@ -320,14 +323,17 @@ groups:
       - alert: SluiceRisk
         expr: >-
           max by (job, kind) (sluice_problems{severity="warning",
-          kind!~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing"}) > 0
+          kind!~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing"}
+          unless on (job, instance, kind) (
+          sluice_problems{kind="wal_disk_full"}
+          and on (job, instance) ALERTS{alertstate="firing", alertname=~"Sluice(DiskFull|DiskFilling)"})) > 0
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
           unless on (job, kind) (
           sluice_problems{kind="settings_stale"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"}
           or sluice_problems{kind=~"reassignment_behind|leader_racks_unmet|retention_unknown"}
           and on (job) ALERTS{alertstate="firing", alertname=~"Sluice(OfflinePartitions|UnderMinISR|BrokerDown|BrokerFenced)"}
-          or sluice_problems{kind=~"retention_shortened|wal_disk_full"}
+          or sluice_problems{kind="retention_shortened"}
           and on (job) ALERTS{alertstate="firing", alertname=~"Sluice(DiskFull|DiskFilling)"}
           or sluice_problems{kind="writes_slowed"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceRisk", kind="disk_slow"}
