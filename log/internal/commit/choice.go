@@ -9,6 +9,8 @@ const (
 	heavyRoundBytes = 512 << 10
 	// Trials are this many windows apart.
 	minPatience, maxPatience = 4, 240
+	// firstPatience bounds the wait for the first trial after the segments have won.
+	firstPatience = 32
 	// A trial wins if it costs at most this fraction of the path in use.
 	winningRatio = 0.9
 	// patiencePerLoss spaces out trials that lose by much, so that they add about 1 % to the cost.
@@ -60,6 +62,9 @@ func (c *choice) observe(now time.Duration, bytes int64, took time.Duration) rou
 	return c.chosen
 }
 
+// observeDisk keeps a narrow disk in mind while the segments relieve it, or the load would return to the log.
+func (c *choice) observeDisk(narrow bool) { c.narrow = narrow || c.narrow && c.chosen == viaSegments }
+
 // restart returns to the write-ahead log, and forgets what was measured.
 func (c *choice) restart(now time.Duration) { *c = choice{start: now, settling: true} }
 
@@ -104,5 +109,8 @@ func (c *choice) endTrial(cost float64) {
 	}
 	if c.settling = ratio > wins; !c.settling {
 		c.chosen, c.cost, c.patience[viaWAL] = 1-c.chosen, cost, 0
+		if c.chosen == viaSegments { // The log has lost by this much, unless a stall has inflated its cost.
+			c.patience[viaSegments] = max(c.patience[viaSegments], int(min(patiencePerLoss*(1/ratio-1), firstPatience)))
+		}
 	}
 }

@@ -67,3 +67,21 @@ func TestChoiceFollowsTheDiskAndTheLoad(t *testing.T) {
 		t.Errorf("%.3f of the time bypassed the write-ahead log after the load ended", got)
 	}
 }
+
+func TestChoiceStaysOnTheSegmentsThatRelieveANarrowDisk(t *testing.T) {
+	const bytes = 400 << 10 // a heavy load only on a narrow disk
+	var c choice
+	narrow := steady(8*time.Millisecond, 4*time.Millisecond)
+	c.observeDisk(true)
+	segmentShare(&c, narrow, bytes)
+
+	c.observeDisk(false)
+	if got := segmentShare(&c, narrow, bytes); got < 0.97 {
+		t.Errorf("%.3f of the time bypassed the write-ahead log", got)
+	}
+
+	segmentShare(&c, narrow, 200)
+	if got := segmentShare(&c, narrow, bytes); got > 0 {
+		t.Errorf("%.3f of the time bypassed the write-ahead log under the next load", got)
+	}
+}

@@ -321,7 +321,7 @@ func (c *Committer) observe(r round) {
 	if c.o.WAL.Growing() {
 		c.route.restart(r.end)
 	}
-	c.route.narrow = narrow
+	c.route.observeDisk(narrow)
 	c.route.observeWidth(r.end, &c.plan, r.took+r.held)
 	c.direct.Store(c.route.observe(r.end, r.awaited, r.took+r.held) == viaSegments)
 }
