@@ -61,7 +61,7 @@ func TestPeerFormat(t *testing.T) {
 	got, err := json.Marshal([]any{
 		Query{1, 2, true, []string{"t"}, []string{"g"}, true, []string{"t"}, false, ""},
 		Report{[]Series{{Key{Lag, "t", "g"}, []float32{Unknown, 2}}}, []QueuePartition{{}}, []Connection{{}}, []InFlightRecord{{}}, true, nil,
-			Coverage{Lost: []int32{1}}, nil, nil, nil, nil, nil, nil, nil},
+			Coverage{}, nil, nil, nil, nil, nil, nil, nil},
 	})
 	if err != nil {
 		t.Fatal(err)
