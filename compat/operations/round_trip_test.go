@@ -84,7 +84,7 @@ func TestDistantFollowerIsShownAndCaughtUpUnderLoad(t *testing.T) {
 		placeFar(s.Brokers[2])
 
 		s.Expect(0, `(?m)^ *1 .* 2:2ms,3:150ms$`, "cluster latency")
-		s.Responds(s.Brokers[0].HTTP(), "/brokers", http.StatusOK, "150ms to 3")
+		s.Responds(s.Brokers[0].HTTP(), "/brokers", http.StatusOK, "150ms to broker 3")
 		if metrics := s.GetAll("/metrics"); strings.Count(metrics, `sluice_peer_round_trip_seconds{node="3"} 0.15`) != 2 {
 			t.Errorf("want two brokers 150 ms from broker 3:\n%s", metrics)
 		}
