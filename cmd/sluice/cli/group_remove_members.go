@@ -62,7 +62,7 @@ func (e *env) removeMembers(ctx context.Context, c *client, removal groups.Remov
 			return all, err
 		}
 		if len(all)+len(plan.Members) == 0 {
-			e.say("no member is silent; that usually takes 30s without a heartbeat, counted anew after a coordinator failover")
+			e.say("no member is silent; that usually takes 30s without a heartbeat, and a coordinator failover restarts that time")
 		}
 		if dryRun {
 			if plan.More {
