@@ -4,7 +4,6 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
@@ -17,14 +16,12 @@ const (
 	classMax = 64 << 20
 	classes  = 4*18 + 1
 
-	// keepFrom is the size from which buffers are kept through collections, keepBytes how many
-	// bytes of them, and keepIdle how many once keepTime has passed in which none was wanted. A broker
+	// keepFrom is the size from which buffers are kept through collections, and keepBytes how many
+	// bytes of them while the load lasts. A broker
 	// allocates little else, so collections are frequent, and each lets sync.Pool forget: large frames
 	// would be allocated and cleared anew all the time.
 	keepFrom  = 64 << 10
 	keepBytes = 64 << 20
-	keepIdle  = 8 << 20
-	keepTime  = 5 * time.Second
 	// keepSlack is how many times larger than asked for a kept buffer may be. The one used last is
 	// preferred to one that fits: its memory is still in the processor's caches.
 	keepSlack = 4
@@ -43,14 +40,12 @@ type pool struct {
 	poison bool
 	clock  clock.Clock
 	free   [classes]sync.Pool
+	idle   memory.Idle
 
 	kept struct {
 		sync.Mutex
 		buffers []*frameBuf // the one used last is at the end
 		bytes   int
-		used    bool // since the timer was armed
-		timer   clock.Timer
-		closed  bool
 	}
 }
 
@@ -120,7 +115,6 @@ func (p *pool) take(n int) *frameBuf {
 	k := &p.kept
 	k.Lock()
 	defer k.Unlock()
-	k.used = true
 	for i, f := range slices.Backward(k.buffers) {
 		if len(f.b) >= n && len(f.b) <= max(keepSlack*n, classSize(classOf(n))) {
 			k.buffers = slices.Delete(k.buffers, i, i+1)
@@ -139,45 +133,24 @@ func (p *pool) keep(f *frameBuf) bool {
 	k := &p.kept
 	k.Lock()
 	defer k.Unlock()
-	if k.closed || k.bytes+len(f.b) > min(keepBytes, memory.MaxDecoded()/2) {
+	if k.bytes+len(f.b) > min(keepBytes, memory.MaxDecoded()/2) {
 		return false
 	}
 	k.bytes += len(f.b)
 	k.buffers = append(k.buffers, f)
-	if k.bytes > keepIdle && k.timer == nil {
-		k.used = false
-		k.timer = p.clock.AfterFunc(keepTime, p.trim)
-	}
+	p.idle.Used(p.clock, p)
 	return true
 }
 
-// trim lets go of what was kept for a load that has ended.
-func (p *pool) trim() {
-	k := &p.kept
-	k.Lock()
-	defer k.Unlock()
-	k.timer = nil
-	switch {
-	case k.closed:
-	case k.used:
-		k.used = false
-		k.timer = p.clock.AfterFunc(keepTime, p.trim)
-	default:
-		n := 0
-		for n < len(k.buffers) && k.bytes > keepIdle {
-			k.bytes -= len(k.buffers[n].b)
-			n++
-		}
-		k.buffers = slices.Delete(k.buffers, 0, n)
-	}
-}
-
-// close ends the timer; what is put back from now on goes to the collector.
-func (p *pool) close() {
+// Release lets go of what was kept for a load that has ended.
+func (p *pool) Release() {
 	p.kept.Lock()
 	defer p.kept.Unlock()
-	p.kept.closed = true
-	if p.kept.timer != nil {
-		p.kept.timer.Stop()
-	}
+	p.kept.buffers, p.kept.bytes = nil, 0
+}
+
+// close ends the timer and lets go of what is kept.
+func (p *pool) close() {
+	p.idle.Close()
+	p.Release()
 }

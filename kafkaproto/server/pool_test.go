@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 func TestPoolClasses(t *testing.T) {
@@ -73,13 +74,13 @@ func TestPoolKeepsLargeBuffers(t *testing.T) {
 		t.Fatal("a kept buffer is not found behind smaller ones")
 	}
 	p.put(f)
-	hands.Advance(keepTime) // used since
+	hands.Advance(memory.IdleTime) // used since
 	if p.kept.bytes != len(f.b)+len(g.b) {
 		t.Fatalf("%d bytes kept, want %d", p.kept.bytes, len(f.b)+len(g.b))
 	}
-	hands.Advance(keepTime)
-	if p.kept.bytes > keepIdle {
-		t.Fatalf("%d bytes are kept when idle, want %d at most", p.kept.bytes, keepIdle)
+	hands.Advance(memory.IdleTime)
+	if p.kept.bytes > 0 {
+		t.Fatalf("%d bytes are kept when idle", p.kept.bytes)
 	}
 	var all []*frameBuf
 	for range keepBytes>>20 + 8 {

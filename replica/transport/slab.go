@@ -6,6 +6,9 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -54,8 +57,10 @@ func (l lease) end() {
 }
 
 // slabs keeps buffers by powers of two. sync.Pool forgets at each collection, which large buffers
-// would make frequent: some of those are kept.
+// would make frequent: some of those are kept while the load lasts.
 type slabs struct {
+	clock clock.Clock
+	idle  memory.Idle
 	small [slabClasses]sync.Pool
 
 	mu struct {
@@ -120,7 +125,15 @@ func (p *slabs) put(s *slab) {
 			p.mu.big[s.class] = append(p.mu.big[s.class], s)
 		}
 		p.mu.Unlock()
+		p.idle.Used(p.clock, p)
 	}
+}
+
+// Release drops the large buffers.
+func (p *slabs) Release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.big, p.mu.kept = [slabClasses][]*slab{}, 0
 }
 
 func (s *slab) lease() lease { return lease{s: s, gen: s.gen.Load()} }

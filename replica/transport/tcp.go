@@ -80,7 +80,7 @@ func NewTCP(opt Options) (*TCP, error) {
 	t.sendRate.clock, t.recvRate.clock = opt.Clock, opt.Clock
 	t.SetStreamRate(opt.StreamRate)
 	t.dropped.wake = make(chan struct{}, 1)
-	t.strays.clock = opt.Clock
+	t.strays.clock, t.slabs.clock = opt.Clock, opt.Clock
 	t.clearText.tighten(clearTextPolicy{encrypt: opt.Encrypt, noOlderRelease: opt.RecordedLevel >= encryptionLevel})
 	t.locator.seeds = map[string]seedState{}
 	t.mu.cluster, t.mu.node = opt.ClusterID, opt.Node
@@ -200,6 +200,7 @@ func (t *TCP) Close() error {
 	}
 	t.mu.closed = true
 	t.cancel()
+	t.slabs.idle.Close()
 	err := t.listener.Close()
 	for in := range t.mu.waiting {
 		in.close()
