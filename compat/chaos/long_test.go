@@ -14,12 +14,13 @@ import (
 
 // quickExpirations shorten the periods for which a broker keeps what a visit leaves, which are days by default.
 // TestDefaultExpirations of compat/soak checks the defaults. The client history has no such setting: it grows for 35
-// days, up to a bound that its own tests check.
+// days, up to a bound that its own tests check. An abandoned fetch session stays until its slot is needed.
 var quickExpirations = []string{
 	"offsets.retention.minutes=5", "offsets.retention.check.interval.ms=10000", "producer.id.expiration.ms=300000",
 	"transactional.id.expiration.ms=300000", "transaction.remove.expired.transaction.cleanup.interval.ms=10000",
 	"transaction.state.log.segment.bytes=65536", "log.cleaner.delete.retention.ms=300000",
 	"metadata.log.max.snapshot.interval.ms=300000", "log.roll.ms=300000", "sluice.client.history.enable=false",
+	"max.incremental.fetch.session.cache.slots=50",
 }
 
 // TestLongRun never restarts one of three brokers, while topics, groups and transactional ids come and go. Its memory,

@@ -14,6 +14,10 @@ import (
 // visitEvery is the time between the starts of two visits, unless a fault delays them.
 const visitEvery = 2 * time.Second
 
+// removeAgainAfter is the number of visits after which a topic is deleted once more. A paused broker can carry out an
+// abandoned attempt to create it after its visit has ended.
+const removeAgainAfter = 50
+
 // runVisits makes one visit after another until ctx ends, and returns their number. Each has a new topic, group,
 // transactional id and client id, all of which the brokers must forget.
 func runVisits(ctx context.Context, seeds []string) (int, error) {
@@ -28,7 +32,9 @@ func runVisits(ctx context.Context, seeds []string) (int, error) {
 		}
 
 		v := visit{seeds: seeds, name: fmt.Sprint("visit-", n)}
-		err := errors.Join(until("created", v.create), until("written", v.write), until("read", v.read), until("deleted", v.remove))
+		earlier := visit{seeds: seeds, name: fmt.Sprint("visit-", n-removeAgainAfter)}
+		err := errors.Join(until("created", v.create), until("written", v.write), until("read", v.read), until("deleted", v.remove),
+			until("deleted again", earlier.remove))
 		if err != nil {
 			return n, fmt.Errorf("%s: %w", v.name, err)
 		}
