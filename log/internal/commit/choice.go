@@ -9,8 +9,6 @@ const (
 	heavyRoundBytes = 512 << 10
 	// Trials are this many windows apart.
 	minPatience, maxPatience = 4, 240
-	// firstPatience bounds the wait for the first trial after the segments have won.
-	firstPatience = 32
 	// A trial wins if it costs at most this fraction of the path in use.
 	winningRatio = 0.9
 	// patiencePerLoss spaces out trials that lose by much, so that they add about 1 % to the cost.
@@ -39,6 +37,7 @@ type choice struct {
 
 	chosen   route
 	cost     float64 // moving average of the chosen route; 0 if unknown
+	lostAt   float64 // the cost of the last trial, if it lost; otherwise 0
 	trial    bool
 	probe    probe // the first part of a trial
 	widest   int   // the most entries of a round since the last trial
@@ -88,12 +87,25 @@ func (c *choice) endWindow() {
 		}
 		c.cost += (cost - c.cost) / 4
 		c.windows++
-		c.trial = c.cost > 0 && c.windows >= max(c.patience[c.chosen], minPatience)
+		c.trial = c.cost > 0 && c.windows >= minPatience && (c.windows >= c.patience[c.chosen] || c.lossIsStale())
 		c.settling = c.trial
 		if c.trial && c.chosen == viaWAL && c.widest > 4*firstProbe {
 			c.probe = probe{segments: firstProbe, goal: c.widest}
 		}
 	}
+}
+
+// lossIsStale reports whether the last trial would win against the present cost. A load that starts slowly has its first
+// trial before the disk is busy.
+func (c *choice) lossIsStale() bool { return c.lostAt > 0 && c.wins(c.lostAt) }
+
+// wins reports whether the other route is better at this cost.
+func (c *choice) wins(cost float64) bool {
+	ratio := winningRatio
+	if c.narrow { // A trial does not see the log's second write. So the segments win a tie, and the log needs twice the margin.
+		ratio = [...]float64{viaWAL: 1, viaSegments: 1 - 2*(1-winningRatio)}[c.chosen]
+	}
+	return cost <= ratio*c.cost
 }
 
 // endTrial trusts a win of the write-ahead log only briefly, because a trial may end before its first checkpoint.
@@ -103,14 +115,9 @@ func (c *choice) endTrial(cost float64) {
 	*patience = int(min(max(2*float64(max(*patience, minPatience)), patiencePerLoss*(ratio-1)), maxPatience))
 	c.trial, c.windows = false, 0
 	c.widest = 0
-	wins := winningRatio
-	if c.narrow { // A trial does not see the log's second write. So the segments win a tie, and the log needs twice the margin.
-		wins = [...]float64{viaWAL: 1, viaSegments: 1 - 2*(1-winningRatio)}[c.chosen]
-	}
-	if c.settling = ratio > wins; !c.settling {
+	c.lostAt = cost
+	if c.settling = !c.wins(cost); !c.settling {
 		c.chosen, c.cost, c.patience[viaWAL] = 1-c.chosen, cost, 0
-		if c.chosen == viaSegments { // The log has lost by this much, unless a stall has inflated its cost.
-			c.patience[viaSegments] = max(c.patience[viaSegments], int(min(patiencePerLoss*(1/ratio-1), firstPatience)))
-		}
+		c.lostAt = 0
 	}
 }

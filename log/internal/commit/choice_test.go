@@ -85,3 +85,27 @@ func TestChoiceStaysOnTheSegmentsThatRelieveANarrowDisk(t *testing.T) {
 		t.Errorf("%.3f of the time bypassed the write-ahead log under the next load", got)
 	}
 }
+
+func TestChoiceRepeatsATrialThatLostBeforeTheDiskWasBusy(t *testing.T) {
+	const ms = time.Millisecond
+	var now, onLog time.Duration
+	slowStart := func(r route, _ time.Duration) time.Duration {
+		took := 20 * ms
+		if r == viaWAL {
+			took = 30 * ms
+			if now < 2*time.Second {
+				took = 4 * ms
+			}
+			if now < time.Minute {
+				onLog += took
+			}
+		}
+		now += took
+		return took
+	}
+
+	segmentShare(&choice{}, slowStart, 1<<20)
+	if onLog > 8*time.Second {
+		t.Errorf("the load spent %v of its first minute on the slower route", onLog)
+	}
+}
