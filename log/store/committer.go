@@ -23,7 +23,7 @@ func (c *committer) start() {
 	s := c.s
 	c.Start(commit.Options{
 		FS: s.fs, Dir: s.o.Dir, Journal: s.journal, WAL: s.wal.Log, Clock: s.clock, Logger: s.log, Manual: s.o.knobs.manual,
-		SyncFile: s.fds.sync, Backlog: s.wal.buffered.Load, Busy: c.setBusy, Fail: s.fail, Err: s.Err, ErrStopped: ErrClosed,
+		SyncFile: s.fds.sync, Busy: c.setBusy, Fail: s.fail, Err: s.Err, ErrStopped: ErrClosed,
 		Priority: s.priority, Jobs: s.jobs, Appended: s.wal.appended.Load,
 	})
 	if !s.o.knobs.manual {

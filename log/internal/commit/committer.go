@@ -17,12 +17,8 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-const (
-	// maxYields bounds how long gather delays a round.
-	maxYields = 4
-	// fullRoundBytes is the backlog from which a round takes time for its bytes, so that a larger one saves little.
-	fullRoundBytes = 256 << 10
-)
+// maxYields bounds how long gather delays a round.
+const maxYields = 4
 
 // Log is a partition's part in a round.
 type Log interface {
@@ -56,8 +52,6 @@ type Options struct {
 	Manual bool
 	// SyncFile runs a step that may have to open a file to sync it.
 	SyncFile func(step func() error) error
-	// Backlog returns how many bytes wait for the write-ahead log.
-	Backlog func() int64
 	// Appended returns the size of all appends so far.
 	Appended func() int64
 	// Busy is called at the start and at the end of each round.
@@ -127,15 +121,11 @@ func (c *Committer) Start(o Options) {
 
 // gather yields the processor while that brings more logs into the round. On a busy broker, requests that have
 // already arrived then share this sync. On an idle one nothing else is runnable, so no latency is added.
-// A full round starts at once, and the next one fills while it syncs.
 func (c *Committer) gather() {
 	if len(c.spare) <= 1 { // the last round served a single writer
 		return
 	}
 	for range maxYields {
-		if c.o.Backlog() >= fullRoundBytes {
-			return
-		}
 		before := c.queueLength()
 		if runtime.Gosched(); c.queueLength() == before {
 			return
