@@ -38,6 +38,7 @@ type choice struct {
 	chosen   route
 	cost     float64 // moving average of the chosen route; 0 if unknown
 	lostAt   float64 // the cost of the last trial, if it lost; otherwise 0
+	stale    int     // windows in a row against which that trial would have won
 	trial    bool
 	probe    probe // the first part of a trial
 	widest   int   // the most entries of a round since the last trial
@@ -87,7 +88,8 @@ func (c *choice) endWindow() {
 		}
 		c.cost += (cost - c.cost) / 4
 		c.windows++
-		c.trial = c.cost > 0 && c.windows >= minPatience && (c.windows >= c.patience[c.chosen] || c.lossIsStale())
+		c.reviewLoss(cost)
+		c.trial = c.cost > 0 && (c.windows >= max(c.patience[c.chosen], minPatience) || c.stale >= minPatience)
 		c.settling = c.trial
 		if c.trial && c.chosen == viaWAL && c.widest > 4*firstProbe {
 			c.probe = probe{segments: firstProbe, goal: c.widest}
@@ -95,17 +97,23 @@ func (c *choice) endWindow() {
 	}
 }
 
-// lossIsStale reports whether the last trial would win against the present cost. A load that starts slowly has its first
-// trial before the disk is busy.
-func (c *choice) lossIsStale() bool { return c.lostAt > 0 && c.wins(c.lostAt) }
+// reviewLoss compares the last trial with a later window, because a load that starts slowly has its first trial before the
+// disk is busy. It does not use the moving average, which one stall raises for several windows.
+func (c *choice) reviewLoss(cost float64) {
+	if c.lostAt > 0 && c.wins(c.lostAt, cost) {
+		c.stale++
+	} else {
+		c.stale = 0
+	}
+}
 
-// wins reports whether the other route is better at this cost.
-func (c *choice) wins(cost float64) bool {
+// wins reports whether the cost of the other route is better than that of the chosen one.
+func (c *choice) wins(other, chosen float64) bool {
 	ratio := winningRatio
 	if c.narrow { // A trial does not see the log's second write. So the segments win a tie, and the log needs twice the margin.
 		ratio = [...]float64{viaWAL: 1, viaSegments: 1 - 2*(1-winningRatio)}[c.chosen]
 	}
-	return cost <= ratio*c.cost
+	return other <= ratio*chosen
 }
 
 // endTrial trusts a win of the write-ahead log only briefly, because a trial may end before its first checkpoint.
@@ -115,8 +123,8 @@ func (c *choice) endTrial(cost float64) {
 	*patience = int(min(max(2*float64(max(*patience, minPatience)), patiencePerLoss*(ratio-1)), maxPatience))
 	c.trial, c.windows = false, 0
 	c.widest = 0
-	c.lostAt = cost
-	if c.settling = !c.wins(cost); !c.settling {
+	c.lostAt, c.stale = cost, 0
+	if c.settling = !c.wins(cost, c.cost); !c.settling {
 		c.chosen, c.cost, c.patience[viaWAL] = 1-c.chosen, cost, 0
 		c.lostAt = 0
 	}

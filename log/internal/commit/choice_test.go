@@ -109,3 +109,20 @@ func TestChoiceRepeatsATrialThatLostBeforeTheDiskWasBusy(t *testing.T) {
 		t.Errorf("the load spent %v of its first minute on the slower route", onLog)
 	}
 }
+
+func TestChoiceStartsNoTrialForShortStalls(t *testing.T) {
+	const ms = time.Millisecond
+	var now time.Duration
+	stalling := func(r route, _ time.Duration) time.Duration {
+		took := steady(5*ms, 20*ms)(r, 0)
+		if now%(7*time.Second) > 6500*ms {
+			took = 100 * ms
+		}
+		now += took
+		return took
+	}
+
+	if got := segmentShare(&choice{}, stalling, 1<<20); got > 0.03 {
+		t.Errorf("%.3f of the time bypassed the write-ahead log", got)
+	}
+}
