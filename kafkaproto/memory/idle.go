@@ -24,8 +24,8 @@ type Idle struct {
 	closed bool
 }
 
-// Used reports that the list has kept a buffer.
-func (i *Idle) Used(c clock.Clock, list FreeList) {
+// Keep precedes each addition to the list, under the lock that Release takes. It returns false after Close.
+func (i *Idle) Keep(c clock.Clock, list FreeList) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.timer != nil {
@@ -33,6 +33,7 @@ func (i *Idle) Used(c clock.Clock, list FreeList) {
 	} else if !i.closed {
 		i.arm(c, list)
 	}
+	return !i.closed
 }
 
 func (i *Idle) arm(c clock.Clock, list FreeList) {
@@ -56,8 +57,9 @@ func (i *Idle) expire(c clock.Clock, list FreeList) bool {
 	return true
 }
 
-// Close stops the timer for good.
-func (i *Idle) Close() {
+// Close stops the timer and releases the list.
+func (i *Idle) Close(list FreeList) {
+	defer list.Release()
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.closed = true

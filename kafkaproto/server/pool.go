@@ -133,12 +133,11 @@ func (p *pool) keep(f *frameBuf) bool {
 	k := &p.kept
 	k.Lock()
 	defer k.Unlock()
-	if k.bytes+len(f.b) > min(keepBytes, memory.MaxDecoded()/2) {
+	if k.bytes+len(f.b) > min(keepBytes, memory.MaxDecoded()/2) || !p.idle.Keep(p.clock, p) {
 		return false
 	}
 	k.bytes += len(f.b)
 	k.buffers = append(k.buffers, f)
-	p.idle.Used(p.clock, p)
 	return true
 }
 
@@ -149,8 +148,5 @@ func (p *pool) Release() {
 	p.kept.buffers, p.kept.bytes = nil, 0
 }
 
-// close ends the timer and lets go of what is kept.
-func (p *pool) close() {
-	p.idle.Close()
-	p.Release()
-}
+// close ends the timer; what is put back from now on goes to the collector.
+func (p *pool) close() { p.idle.Close(p) }

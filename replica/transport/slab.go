@@ -120,12 +120,11 @@ func (p *slabs) put(s *slab) {
 		p.small[s.class].Put(s)
 	default:
 		p.mu.Lock()
-		if p.mu.kept+cap(s.b) <= slabKeep {
+		if p.mu.kept+cap(s.b) <= slabKeep && p.idle.Keep(p.clock, p) {
 			p.mu.kept += cap(s.b)
 			p.mu.big[s.class] = append(p.mu.big[s.class], s)
 		}
 		p.mu.Unlock()
-		p.idle.Used(p.clock, p)
 	}
 }
 

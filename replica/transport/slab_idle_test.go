@@ -29,4 +29,12 @@ func TestLargeSlabsAreKeptOnlyWhileTheLoadLasts(t *testing.T) {
 			t.Fatalf("%d bytes are kept after the load", p.mu.kept)
 		}
 	}
+
+	early, late := p.get(slabMax), p.get(slabMax)
+	p.put(early)
+	p.idle.Close(p)
+	p.put(late)
+	if p.mu.kept != 0 {
+		t.Errorf("%d bytes are kept after the close", p.mu.kept)
+	}
 }

@@ -200,7 +200,7 @@ func (t *TCP) Close() error {
 	}
 	t.mu.closed = true
 	t.cancel()
-	t.slabs.idle.Close()
+	t.slabs.idle.Close(&t.slabs)
 	err := t.listener.Close()
 	for in := range t.mu.waiting {
 		in.close()
