@@ -16,8 +16,10 @@ const (
 	perfRecordBytes = 1000
 	// defaultBatchKiB is the Java producer's batch.size.
 	defaultBatchKiB = 16
-	// syncedDivisor shortens the runs of a Kafka that syncs, which would take many minutes each.
+	// syncedDivisor shortens the runs of a Kafka that syncs small batches, which would take many minutes each.
 	syncedDivisor = 5
+	// syncedPartitions chooses its rows. It syncs one batch after the other, however many partitions there are.
+	syncedPartitions = 12
 	// perfToolFlags keep the optimizing compiler, as Kafka's own script does.
 	perfToolFlags = "KAFKA_TOOL_FLAGS=-Xmx512M -XX:+UseSerialGC"
 )
@@ -43,7 +45,7 @@ func (r volumeRow) withKafkaSyncing() volumeRow {
 // syncingRows returns the further rows on which Kafka runs with flush.messages=1.
 func syncingRows(rows []volumeRow) (more []volumeRow) {
 	for _, r := range rows {
-		if r.perfTest && r.kib == defaultBatchKiB {
+		if r.perfTest && r.partitions == syncedPartitions {
 			more = append(more, r.withKafkaSyncing())
 		}
 	}
@@ -52,7 +54,7 @@ func syncingRows(rows []volumeRow) (more []volumeRow) {
 
 func (r volumeRow) perfTestLoad(size int64) loadOptions {
 	o := loadOptions{Kind: "perf-test", Size: perfRecordBytes, Records: size / perfRecordBytes}
-	if r.kafkaSyncs {
+	if r.kafkaSyncs && r.kib == defaultBatchKiB {
 		o.Records /= syncedDivisor
 	}
 	if r.kib != defaultBatchKiB {
@@ -63,11 +65,11 @@ func (r volumeRow) perfTestLoad(size int64) loadOptions {
 
 // addPerfTestLines adds the rate that the tool prints, which omits Kafka's writeback.
 func addPerfTestLines(t *table, r volumeRow, results map[string][]volumeResult) {
-	printed := func(v volumeResult) float64 { return float64(v.Bytes) / 1e6 / (v.Seconds - v.finalSync.Seconds()) }
+	printed := func(v volumeResult) float64 { return float64(v.Records) / (v.Seconds - v.finalSync.Seconds()) }
 
 	for _, their := range []mode{unsynced, flushed} {
 		if their.name == unsynced.name || len(results[their.name]) > 0 {
-			t.add(r.key(), strict.name, their.name, figure("MB/s acknowledged", "%.0f"), figuresOf(results, pairing{strict, their}, printed))
+			t.add(r.key(), strict.name, their.name, figure("records/s that the tool prints", "%.0f"), figuresOf(results, pairing{strict, their}, printed))
 		}
 	}
 }

@@ -114,7 +114,7 @@ func middle(f []float64) float64 {
 // conditions describes the machine and the loads.
 func (t *table) conditions() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, commit %s, %d cores, %s, %s. Median of %d runs each, in turn (least–most)",
+	fmt.Fprintf(&b, "%s, commit %s, %d cores, %s, %s. Median of %d runs each (least–most)",
 		time.Now().UTC().Format("2006-01-02 15:04 UTC"), head(), runtime.NumCPU(), kernel(), runtime.Version(), t.s.pairs)
 	if t.s.expansion {
 		fmt.Fprintf(&b, ".\n%s Sluice with its defaults and %q.\n", t.s.volume.disk(), t.s.with)
@@ -130,7 +130,7 @@ func (t *table) conditions() string {
 		return b.String()
 	}
 	if t.s.volume.on {
-		fmt.Fprintf(&b, "; Kafka 4.4.0 warmed up for at most %s.\n%s Sluice with its defaults and %q.\n", t.s.warm, t.s.volume, t.s.with)
+		fmt.Fprintf(&b, "; Kafka 4.4.0 warmed up for at most %s, and ran after Sluice.\n%s Sluice with its defaults and %q.\n", t.s.warm, t.s.volume, t.s.with)
 		return b.String()
 	}
 	if t.s.manual || len(t.s.distances) > 0 {

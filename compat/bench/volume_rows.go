@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/sluicelog/sluice/compat/internal/volume"
 )
 
@@ -42,7 +44,8 @@ func (s *volumeSettings) register(f *flag.FlagSet) {
 
 func (s volumeSettings) String() string {
 	if s.perfTest {
-		return fmt.Sprintf("kafka-producer-perf-test writes %g GB over all replicas in records of %d bytes, or 1/%d of that if Kafka syncs. %s",
+		return fmt.Sprintf("kafka-producer-perf-test writes %g GB over all replicas in records of %d bytes, or 1/%d of that if Kafka syncs batches of 16 KiB.\n"+
+			"With RF 3, Sluice waits until a majority has synced, and Kafka until all replicas have written. %s",
 			s.gigabytes, perfRecordBytes, syncedDivisor, s.disk())
 	}
 	return fmt.Sprintf("%g GB over all replicas, from %d connections with one acks=all request in flight on each. %s", s.gigabytes, s.connections, s.disk())
@@ -365,7 +368,14 @@ func (s *volumeStage) settle() (took time.Duration, err error) {
 			awaitBufferedAppends()
 		}
 		began := time.Now()
-		if _, err := command("sync", slices.Concat([]string{"--file-system"}, s.data, s.wal)...); err != nil {
+		var syncs errgroup.Group
+		for _, dir := range slices.Concat(s.data, s.wal) {
+			syncs.Go(func() error {
+				_, err := command("sync", "--file-system", dir)
+				return err
+			})
+		}
+		if err := syncs.Wait(); err != nil {
 			return 0, err
 		}
 		took += time.Since(began)
