@@ -14,7 +14,7 @@ go_bench() {
 
 measure() {
   case $1 in
-  perf-test-local) bin/bench -perf-test -volume-mibps 0 -warm 4m -only 'RF 1, (1|12|300) |RF 3' "${more[@]}" 2>&1 | tee "bin/$1.txt" ;;
+  perf-test-local) bin/bench -perf-test -volume-mibps 0 -volume-gb 2 -warm 4m -only ' (1|12) partitions' "${more[@]}" 2>&1 | tee "bin/$1.txt" ;;
   perf-test-volume) bin/bench -perf-test -volume-gb 1 -warm 4m -only 'RF 1' "${more[@]}" 2>&1 | tee "bin/$1.txt" ;;
   local) bin/bench -manual -spell 3s -warm 20m -samples 5 -gb 5 -relaxed=false -catch-up 0 -paced 0 -steady-pairs 3 "${more[@]}" ;;
   requests) bin/bench -only '^requests' "${more[@]}" ;;
