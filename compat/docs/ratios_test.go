@@ -149,13 +149,15 @@ func TestGeneratedRatios(t *testing.T) {
 	}
 }
 
-// TestSpeedTableRepeatsBenchmarks finds each row of the README's table on the benchmark page.
+// TestSpeedTableRepeatsBenchmarks finds each row of the README's tables on the benchmark page.
 func TestSpeedTableRepeatsBenchmarks(t *testing.T) {
 	_, all := readComparisons(t)
-	_, table, _ := strings.Cut(readDocument(t, "README.md"), "| Sluice | Kafka |\n")
-	table, _, _ = strings.Cut(table, "\n\n")
 
-	rows := strings.Split(table, "\n")[1:]
+	var rows []string
+	for _, rest := range strings.Split(readDocument(t, "README.md"), "| Sluice | Kafka |\n")[1:] {
+		table, _, _ := strings.Cut(rest, "\n\n")
+		rows = append(rows, strings.Split(table, "\n")[1:]...)
+	}
 	if len(rows) == 0 {
 		t.Fatal("the README has no table of Sluice and Kafka")
 	}
