@@ -100,7 +100,10 @@ func (c *collector) lags(ctx context.Context, slot activity.Slot) map[activity.K
 	defer cancel()
 	reply := make(chan []group.GroupStats, 1)
 	c.Groups.Stats(func(g []group.GroupStats) { reply <- g })
-	all, _ := receive(ctx, reply) // A late coordinator leaves a gap in the chart.
+	all, inTime := receive(ctx, reply) // A late coordinator leaves a gap in the chart.
+	if inTime {
+		c.Broker.ExpireRebalances(all)
+	}
 	var timestamps unread
 	samples, scan := map[activity.Key]float32{}, timestamps.begin()
 	defer timestamps.end(scan)

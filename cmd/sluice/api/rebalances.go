@@ -67,5 +67,14 @@ func (b *Broker) Rebalancing(e group.RebalanceEvent) {
 	b.decide(s, r.Text(), r.Remedy)
 }
 
+// ExpireRebalances forgets the rebalances of other groups than the coordinated ones after offsets.retention.minutes.
+func (b *Broker) ExpireRebalances(coordinated []group.GroupStats) {
+	ids := make([]string, len(coordinated))
+	for i := range coordinated {
+		ids[i] = coordinated[i].Group
+	}
+	b.rebalances.Expire(ids, b.Config.Broker().Offsets.Retention, b.Clock)
+}
+
 // RebalancesOf returns the last rebalances of a group that this broker has coordinated.
 func (b *Broker) RebalancesOf(id string) []samples.Rebalance { return b.rebalances.Of(id) }

@@ -100,6 +100,25 @@ func TestRebalancesOfTwoCoordinators(t *testing.T) {
 	}
 }
 
+func TestRebalancesExpireOnlyForAbsentGroups(t *testing.T) {
+	var l Rebalances
+	c := clock.NewManual(time.Unix(1000, 0))
+	for _, group := range []string{"stable", "deleted", "moved"} {
+		l.Start(group, Rebalance{Cause: "joined"}, c)
+	}
+	for i := range minGroups { // They fill both maps.
+		l.Start(strconv.Itoa(i), Rebalance{}, c)
+	}
+	c.Advance(time.Hour)
+	l.Start("moved", Rebalance{Cause: "left"}, c)
+	c.Advance(time.Second)
+
+	l.Expire([]string{"stable"}, time.Hour, c)
+	if len(l.Of("stable")) != 1 || len(l.Of("moved")) != 2 || len(l.recent)+len(l.older) != 2 {
+		t.Errorf("%d and %d groups are kept; stable has %v, moved has %v", len(l.recent), len(l.older), l.Of("stable"), l.Of("moved"))
+	}
+}
+
 func TestOnlyLastingRepeatsPersist(t *testing.T) {
 	var l Decisions
 	c := clock.NewManual(time.Unix(1000, 0))

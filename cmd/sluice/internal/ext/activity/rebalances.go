@@ -2,6 +2,7 @@ package activity
 
 import (
 	"crypto/sha256"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -12,7 +13,7 @@ import (
 const (
 	// MaxRebalances is the number of rebalances that are kept of a group.
 	MaxRebalances = 10
-	// A broker keeps the rebalances of at least minGroups groups, and of at most twice as many.
+	// A broker has room for the rebalances of at least minGroups groups, and of at most twice as many.
 	minGroups = 1000
 )
 
@@ -72,8 +73,10 @@ type rebalance struct {
 	start time.Duration // monotonic
 }
 
+func keyOf(group string) groupKey { return sha256.Sum256([]byte(group)) }
+
 func (l *Rebalances) find(group string) (groupKey, []rebalance) {
-	key := groupKey(sha256.Sum256([]byte(group)))
+	key := keyOf(group)
 	if all := l.recent[key]; all != nil {
 		return key, all
 	}
@@ -114,6 +117,22 @@ func (l *Rebalances) End(group string, completed bool, c clock.Clock) {
 		}
 		r.Running = false
 	}
+}
+
+// Expire forgets the groups that are not among the coordinated ones, and whose last rebalance is older than retention.
+// Such a group was deleted or has moved, and a former coordinator cannot tell which.
+func (l *Rebalances) Expire(coordinated []string, retention time.Duration, c clock.Clock) {
+	kept := make(map[groupKey]bool, len(coordinated))
+	for _, group := range coordinated {
+		kept[keyOf(group)] = true
+	}
+	now := c.Steady()
+	expired := func(key groupKey, all []rebalance) bool { return !kept[key] && now-all[len(all)-1].start > retention }
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.recent, expired)
+	maps.DeleteFunc(l.older, expired)
 }
 
 // Of returns the rebalances of a group, newest first.
