@@ -30,3 +30,11 @@ func (w *world) extraSettings(place int) []string {
 	}
 	return append(slices.Clone(w.settings), "sluice.http.listeners="+w.steadyHTTP)
 }
+
+// extraEnv makes the heap profiles of the steady broker fine enough to explain a growth of 100 KiB.
+func (w *world) extraEnv(place int) []string {
+	if place != w.steady {
+		return nil
+	}
+	return []string{"GODEBUG=memprofilerate=4096"}
+}

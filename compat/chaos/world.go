@@ -161,7 +161,7 @@ func (w *world) newBroker(i int) *cluster.Broker {
 	}
 	s := w.net.site(i)
 	return cluster.New(w.t, w.withRole(i, w.onMachine(i, cluster.Options{Dir: w.dirs[i], Within: s.within, Address: s.client, Reach: s.toClient,
-		Args: []string{"--verbose"}, ReadyWithin: time.Minute, Overrides: append([]string{
+		Args: []string{"--verbose"}, Env: w.extraEnv(i), ReadyWithin: time.Minute, Overrides: append([]string{
 			fmt.Sprint("node.id=", w.numbers[i]),
 			"sluice.peer.secret.file=" + w.secret, "sluice.http.listeners=", "auto.create.topics.enable=false",
 			"log.segment.bytes=1048576", "offsets.topic.segment.bytes=65536", "offsets.topic.num.partitions=4",
