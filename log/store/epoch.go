@@ -7,14 +7,18 @@ import (
 	"github.com/sluicelog/sluice/log/segment"
 )
 
-// addEpoch adds the start of an epoch. The caller holds mu, or is the only user.
+// addEpoch adds the start of an epoch, and drops the epochs of deleted records. It keeps the last one that began below
+// the log start, because a truncation can remove all later ones. The caller holds mu, or is the only user.
 func (l *Log) addEpoch(e segment.EpochStart) {
 	old := *l.epochs.Load()
 	n := len(old)
 	if n > 0 && old[n-1].Epoch >= e.Epoch {
 		return
 	}
-	l.setEpochs(append(old[:n:n], e))
+
+	start := l.StartOffset()
+	first := max(sort.Search(n, func(i int) bool { return old[i].Start >= start })-1, 0)
+	l.setEpochs(append(old[first:n:n], e))
 }
 
 // setEpochs replaces the epochs; leader-epoch-checkpoint follows soon. The caller holds mu, or is the

@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"path"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -135,6 +136,33 @@ func TestEpochFileOfReplica(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestEpochsOfDeletedRecordsLeaveMemory(t *testing.T) {
+	s, l := replicaOf(t, vfs.Memory(), clock.NewManual(testStart), Config{SegmentBytes: 1 << 20, Strict: true})
+	defer closeStore(t, s)
+	for term := range uint64(50) { // Each term has one record.
+		appendEntries(t, l, entriesFrom(l, 2*term+1, term+1, kafkaproto.Offset(term), 1))
+	}
+	appendEntries(t, l, []Entry{{Index: 101, Term: 50, Kind: EntryLogStart, Data: journal.LogStartData(50)}})
+	if err := l.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	l.CommitEntries(101, 50)
+	l.raiseStart(50)
+
+	appendEntries(t, l, entriesFrom(l, 102, 51, 50, 0))
+	appendEntries(t, l, entriesFrom(l, 103, 52, 50, 0))
+	want := []segment.EpochStart{{Epoch: 50, Start: 49}, {Epoch: 51, Start: 50}, {Epoch: 52, Start: 50}}
+	if got := *l.epochs.Load(); !slices.Equal(got, want) {
+		t.Errorf("the epochs are %v, want %v", got, want)
+	}
+
+	// The next leader has a record of term 50 in place of both no-ops.
+	appendEntries(t, l, entriesFrom(l, 101, 50, 50, 1)[1:])
+	if got := l.EpochOf(50); got != 50 {
+		t.Errorf("offset 50 has epoch %d, want 50", got)
 	}
 }
 
