@@ -229,8 +229,12 @@ func TestWithoutLeader(t *testing.T) {
 	}
 	w.wantOpen(began, "nobody was told")
 	w.stale = nil
+	from.post.setSlow(tp0, true)
 	if !w.mark(from, 5) || len(w.calls) > 0 {
 		t.Fatal("a deleted topic is waited for")
+	}
+	if from.post.isSlow(tp0) {
+		t.Error("a deleted partition is still remembered as slow")
 	}
 }
 

@@ -191,6 +191,7 @@ func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.
 		t := w.writableTopic(tp.Topic)
 		switch {
 		case !hasPartition(t, tp.Partition):
+			w.post.setSlow(tp, false)
 			marked.all.add(1)
 			w.gone(tp, func(gone bool) {
 				if gone {
