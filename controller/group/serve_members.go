@@ -26,6 +26,9 @@ func checkGroupID(id string) *kerr.Error {
 	return nil
 }
 
+// MaxMemberIDChars is the length of the longest member id that a coordinator generates.
+const MaxMemberIDChars = 300
+
 // newMemberID gives a newcomer its id: the client's id, or the instance's, and a random UUID.
 func (s *Service) newMemberID(prefix string) (string, error) {
 	var u [16]byte
@@ -34,8 +37,7 @@ func (s *Service) newMemberID(prefix string) (string, error) {
 	}
 	u[6] = u[6]&0x0f | 0x40
 	u[8] = u[8]&0x3f | 0x80
-	prefix = prefix[:min(len(prefix), wire.MaxString-uuidLen)]
-	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", prefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
+	return fmt.Sprintf("%.*s-%x-%x-%x-%x-%x", MaxMemberIDChars-uuidLen, prefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
 }
 
 // Join handles a JoinGroup request. It calls release once the member is charged to its user, and does not use req.Protocols

@@ -22,7 +22,8 @@ func (c *collector) deadlines(name string) []activity.Deadlines {
 	}
 	out := activity.Deadlines{Group: name, OffsetsExpireMs: d.OffsetsMs}
 	for _, m := range d.Silent[:min(len(d.Silent), activity.MaxSilent)] {
-		m.ID, m.ClientID, m.Host = fmt.Sprintf("%.300s", m.ID), fmt.Sprintf("%.200s", m.ClientID), strings.TrimPrefix(m.Host, "/")
+		m.ID = fmt.Sprintf("%.*s", group.MaxMemberIDChars, m.ID)
+		m.ClientID, m.Host = fmt.Sprintf("%.200s", m.ClientID), strings.TrimPrefix(m.Host, "/")
 		out.Silent = append(out.Silent, activity.SilentMember(m))
 	}
 	return []activity.Deadlines{out}
