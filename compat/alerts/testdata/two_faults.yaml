@@ -46,6 +46,7 @@ tests:
     interval: 1m
     input_series:
       # The scrape of a healthy broker fails, and then the pod of broker 3 cannot be scheduled.
+      - {series: 'up{job="scrape",instance="a"}', values: 1x60}
       - {series: 'up{job="scrape",instance="b"}', values: 0x60}
       - {series: 'sluice_build_info{job="scrape",instance="a"}', values: 1x60}
       - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="scrape",instance="a"}', values: 1x60}
@@ -58,6 +59,7 @@ tests:
       - {series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="offline",instance="a"}', values: 0x20 1x39}
       - {series: 'sluice_peer_up{job="offline",instance="a",node="3"}', values: 1x19 0x40}
       # Two of five brokers die, and both remain targets.
+      - {series: 'up{job="dead",instance="a"}', values: 1x60}
       - {series: 'up{job="dead",instance="b"}', values: 0x60}
       - {series: 'up{job="dead",instance="c"}', values: 1x19 0x40}
       - {series: 'sluice_build_info{job="dead",instance="c"}', values: 1x19 stale}
@@ -75,6 +77,24 @@ tests:
       - expr: count by (job, node) (ALERTS{alertstate="firing",alertname="SluiceBrokerFenced"})
         eval_time: 60m
         exp_samples: *fenced
+  - name: the scrape of broker 2 fails at the moment when the pod of broker 3 disappears
+    interval: 1m
+    input_series:
+      - {series: 'up{job="s",instance="a"}', values: 1x60}
+      - {series: 'up{job="s",instance="b"}', values: 1x19 0x40}
+      - {series: 'up{job="s",instance="c"}', values: 1x19 stale}
+      - {series: 'sluice_build_info{job="s",instance="a"}', values: 1x60}
+      - {series: 'sluice_build_info{job="s",instance="b"}', values: 1x19 stale}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="s",instance="a"}', values: 1x60}
+      - {series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="s",instance="a"}', values: 0x19 1x40}
+      - {series: 'sluice_peer_up{job="s",instance="a",node="2"}', values: 1x60}
+      - {series: 'sluice_peer_up{job="s",instance="a",node="3"}', values: 1x19 0x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance, node) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="SluiceBrokerDown",instance="b"}', value: 1}
+          - {labels: '{alertname="SluiceBrokerFenced",node="3"}', value: 1}
   - name: a fenced broker hides only its own reports about object storage
     interval: 1m
     input_series:

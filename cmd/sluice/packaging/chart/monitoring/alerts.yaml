@@ -74,12 +74,13 @@ groups:
           description: "Check the broker's process and log, and the address and login with which Prometheus scrapes it. If its disk or machine is lost, see sluice docs maintain#replace-a-dead-broker."
       - alert: SluiceBrokerFenced
         # The broker responds to Prometheus, or it is no longer a target, like a pod that cannot be scheduled. An alert
-        # that fired while the broker was still connected does not explain it.
+        # that fired while the broker was still connected does not explain it, nor do failed scrapes if a node is no target.
         expr: >-
           max by (job, node) (sluice_peer_up == 0 and on (job, instance) kafka_controller_kafkacontroller_fencedbrokercount > 0)
           unless on (job, node) (
           sluice_peer_up and on (job) (
           count by (job) (ALERTS{alertstate="firing", alertname="SluiceBrokerDown"}) >= max by (job) (kafka_controller_kafkacontroller_fencedbrokercount)
+          unless count by (job) (up) <= max by (job) (count by (job, instance) (sluice_peer_up))
           or ALERTS{alertstate="firing", alertname=~"Sluice(NoController|OfflinePartitions|UnderMinISR)"})
           unless on (job, node) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"}
           unless on (job, node) (
