@@ -71,6 +71,10 @@ func TestDeadBrokerInBubble(t *testing.T) {
 		s.get("/").want(200, "The samples of broker 3 were lost", "Broker 3 is down", "under-replicated: t/0, t/1, t/2, __consumer_offsets/0",
 			"Replace a dead broker")
 		s.get("/brokers").want(200, "Broker 3 down").lacks("fenced")
+		c.Sluice("group seek g --topic t --to start")
+		for _, path := range []string{"/groups", "/groups/detail?name=g"} {
+			s.get(path).want(200, "The samples of broker 3 were lost")
+		}
 
 		c.Start(3)
 		time.Sleep(20 * time.Second)

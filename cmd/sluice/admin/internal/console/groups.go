@@ -45,7 +45,7 @@ func groupList(r *request) (*page, error) {
 	if r.has("sort") {
 		slices.SortStableFunc(all, groups.Group.CompareLag)
 	}
-	return p.add(groupTable(r, all)), nil
+	return p.addGroupTable(r, all), nil
 }
 
 func topicGroups(r *request) (*page, error) {
@@ -62,7 +62,7 @@ func topicGroups(r *request) (*page, error) {
 	} else if err != nil {
 		p.add(notice{warn, "Groups may be missing.", errorText(err)})
 	}
-	p.add(groupTable(r, readers[d.Name]))
+	p.addGroupTable(r, readers[d.Name])
 	if r.mayDescribe(acl.Cluster()) {
 		p.add(historyBlocks(r, uses.Query{Topic: d.Name})...)
 	}
@@ -83,8 +83,8 @@ func topicGroups(r *request) (*page, error) {
 	return p.add(t), err
 }
 
-// groupTable charts the lag in the request's topic, or in all topics.
-func groupTable(r *request, all []groups.Group) *table {
+// addGroupTable charts the lag in the request's topic, or in all topics.
+func (p *page) addGroupTable(r *request, all []groups.Group) *page {
 	t := newTable("", "Group", "State", "Protocol", "Coordinator", "Members", "Cause of lag", "Lag")
 	t.Empty = r.nothing("No groups yet", "A group appears when a consumer joins it or commits an offset.")
 	shown, q := paginate(r, t, all), activity.Query{Slots: sparkSlots}
@@ -99,7 +99,8 @@ func groupTable(r *request, all []groups.Group) *table {
 			text("Broker "+digits(g.Coordinator)), number(optional(g.Members, count)), causes[g.Name],
 			trend(optional(g.Lag, count), lagSeries(report, g.Name)))
 	}
-	return t
+	p.warnIfPartial(report)
+	return p.add(t)
 }
 
 // lagCauses returns the causes of the groups with the most lag, and for other groups with lag a link to their page.
@@ -172,6 +173,7 @@ func groupDetail(r *request) (*page, error) {
 		t.add(lagTopicCell(l), number(digits(l.Partition)), unreadCell(l), knownOffset(l.End), lagCell(l, largest),
 			number(optional(l.LagMs, duration)), long(cmp.Or(l.Member, absent)))
 	}
+	p.warnIfPartial(report)
 	g.Explain(report, r.now)
 	progress := g.Progress
 	return p.add(causeNotice(progress.Cause)...).add(problemNotices(g)...).add(stats{
