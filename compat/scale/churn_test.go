@@ -162,8 +162,10 @@ func measureIdle() idleCost {
 }
 
 // notCounted matches what the test keeps of its clients and commands, and what a broker keeps for longer than the test
-// waits: the bounded history of rates and decisions, and ten minutes of deleted topic ids.
-var notCounted = regexp.MustCompile(`franz-go/pkg/kgo|cli\.\(\*env\)\.root|ext/activity\.|liveness\.\(\*Machine\)\.DropTopic`)
+// waits: the bounded history of rates and decisions, the bounded rows of the client history, and ten minutes of deleted
+// topic ids.
+var notCounted = regexp.MustCompile(
+	`franz-go/pkg/kgo|cli\.\(\*env\)\.root|ext/activity\.|uses\.\(\*Recorder\)\.Note|liveness\.\(\*Machine\)\.DropTopic`)
 
 // brokersHeap estimates the live heap from the memory profile.
 func brokersHeap() (bytes int) {
