@@ -17,6 +17,9 @@ func (l *Log) addEpoch(e segment.EpochStart) {
 	}
 
 	start := l.StartOffset()
+	if p := l.Remote(); p.End > 0 { // A backup holds older objects, and the repair of a manifest compares their epochs.
+		start = min(start, p.Start)
+	}
 	first := max(sort.Search(n, func(i int) bool { return old[i].Start >= start })-1, 0)
 	l.setEpochs(append(old[first:n:n], e))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -152,7 +153,13 @@ func TestEpochsOfDeletedRecordsLeaveMemory(t *testing.T) {
 	l.CommitEntries(101, 50)
 	l.raiseStart(50)
 
+	l.remote.committed.Store(&bucket.Pointer{Start: 10, End: 50})
 	appendEntries(t, l, entriesFrom(l, 102, 51, 50, 0))
+	if held, gone := l.EpochOf(10), l.EpochOf(8); held != 11 || gone != kafkaproto.NoEpoch {
+		t.Errorf("with objects from offset 10, that has epoch %d, and offset 8 has %d", held, gone)
+	}
+
+	l.remote.committed.Store(nil)
 	appendEntries(t, l, entriesFrom(l, 103, 52, 50, 0))
 	want := []segment.EpochStart{{Epoch: 50, Start: 49}, {Epoch: 51, Start: 50}, {Epoch: 52, Start: 50}}
 	if got := *l.epochs.Load(); !slices.Equal(got, want) {
