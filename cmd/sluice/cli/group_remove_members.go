@@ -19,7 +19,7 @@ func (e *env) groupRemoveMembersCommand() *cobra.Command {
 		Short: "Remove dead members from a group without waiting for their session timeout",
 		Long: `The other members take over the partitions, and the committed offsets stay. A removed member that is still running
 joins again, and the records that it had not committed are read again. Its open transaction, and the locks on its jobs,
-last until their own timeouts. "sluice group describe -o wide" lists the ids.`,
+can last until their own timeouts. "sluice group describe -o wide" lists the ids.`,
 		Example: `  sluice group remove-members billing --silent --dry-run  # preview only
   sluice group remove-members billing --silent
   sluice group remove-members billing --instance billing-3`,

@@ -159,7 +159,7 @@ func removeMembers(r *request) (*dialog, error) {
 		c := &change{
 			warning: "This removes " + plural(len(ids), "member") + " and starts a rebalance. Committed offsets stay. " +
 				"A member that is still running joins again, and the records that it had not committed are read again. " +
-				"Its open transaction, and the locks on its jobs, last until their own timeouts.",
+				"Its open transaction, and the locks on its jobs, can last until their own timeouts.",
 			effect: []block{t},
 		}
 		c.apply = func() error {
