@@ -106,7 +106,9 @@ func (a *applications) start(args ...string) io.Writer {
 		for lines := bufio.NewScanner(output); lines.Scan(); {
 			a.note(strings.Fields(lines.Text()))
 		}
-		cmd.Wait()
+		if err := cmd.Wait(); cmd.ProcessState.Exited() { // stop ends it with a signal.
+			a.k.t.Errorf("%s has exited: %v", args[0], err)
+		}
 		if text := log.String(); a.k.t.Failed() {
 			a.k.t.Logf("end of the log of %s:\n%s", args[0], text[max(len(text)-2000, 0):])
 		}
