@@ -54,7 +54,8 @@ kdc_listens() { (exec 3<>/dev/tcp/$machine/88) 2>/dev/null; }
 start_domain() {
   samba-tool domain provision --targetdir="$PWD/ad" --realm=AD.TEST --domain=AD --host-name=dc --host-ip=$machine \
     --adminpass="$password" --option=interfaces=$machine/24 --option='bind interfaces only=yes' >provision.log 2>&1 || return
-  samba -i -M single -s ad/etc/smb.conf --option='server services=kdc,dns' </dev/null >samba.log 2>&1 &
+  # The provisioning makes the name server its own forwarder, so a query for a foreign name would circle.
+  samba -i -M single -s ad/etc/smb.conf --option='server services=kdc,dns' --option='dns forwarder=' </dev/null >samba.log 2>&1 &
   until_true 60 kdc_listens
 }
 
