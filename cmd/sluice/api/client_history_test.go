@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
 func (r *rig) history(q uses.Query) []uses.Row {
@@ -125,8 +126,8 @@ func TestRepeatedRowsAllocateNothing(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	topic := r.create("t", 1)
 	requests := make(chan *Request, 1)
-	replaceRule(t, kmsg.ApiVersions, func(req *Request) kmsg.Response {
-		requests <- req
+	replaceRule(t, kmsg.ApiVersions, func(req *Request) kmsg.Response { // The server goes on using req.
+		requests <- &Request{Request: &server.Request{Conn: req.Conn}, broker: req.broker, row: req.row, ClientID: req.ClientID}
 		return nil
 	})
 	ask[*kmsg.ApiVersionsResponse](r.dial(), kmsg.NewPtrApiVersionsRequest(), 0)
@@ -150,6 +151,9 @@ func TestRepeatedRowsAllocateNothing(t *testing.T) {
 		if allocs != 0 {
 			t.Errorf("%s: %v allocations", key.Name(), allocs)
 		}
+	}
+	if len(r.history(uses.Query{Topic: "t"})) == 0 {
+		t.Error("the requests have left no row")
 	}
 }
 
