@@ -106,8 +106,14 @@ func (c *Cmd) ExitCode() int {
 	return Status(c.Wait())
 }
 
-// Signal sends SIGTERM, SIGINT, SIGHUP, SIGKILL, SIGSTOP or SIGCONT. It fails if the command has ended.
-func (c *Cmd) Signal(s syscall.Signal) error { return c.running.Signal(s) }
+// Signal sends SIGTERM, SIGINT, SIGHUP, SIGKILL, SIGSTOP or SIGCONT. It fails if the command has ended, and Done is then closed.
+func (c *Cmd) Signal(s syscall.Signal) error {
+	err := c.running.Signal(s)
+	if errors.Is(err, os.ErrProcessDone) {
+		<-c.done
+	}
+	return err
+}
 
 // Kill sends SIGKILL.
 func (c *Cmd) Kill() error { return c.Signal(syscall.SIGKILL) }
