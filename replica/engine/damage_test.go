@@ -106,6 +106,7 @@ func TestDamagedStaysOut(t *testing.T) {
 		if f.at(1).Damaged() || f.at(1).Offline() != nil {
 			t.Error("it is damaged still")
 		}
+		wantForgotten(t, p, 10)
 		if _, err := f.at(1).Append(oneRecord("x"), AppendOptions{}); errors.Is(err, kerr.KafkaStorageError) {
 			t.Error(err)
 		}

@@ -38,9 +38,11 @@ func (l *followerLag) setCaughtAt(tick int) {
 }
 
 // outlastsLeader reports whether a field outside followerLag is set.
-func (f *followerState) outlastsLeader() bool {
-	sending := f.shipDeadline > 0 || len(f.held) > 0 || f.backlog != nil || f.transfer != nil
-	return sending || f.unfit || f.detour != nil
+func (f *followerState) outlastsLeader() bool { return f.unfit || f.sending() }
+
+// sending reports whether a field is set that holds messages, a part of a window, or a deadline.
+func (f *followerState) sending() bool {
+	return f.shipDeadline > 0 || len(f.held) > 0 || f.backlog != nil || f.transfer != nil || f.detour != nil
 }
 
 // followerStates is sorted by replica id, so that a simulation is deterministic. An entry does not imply membership,
@@ -79,5 +81,20 @@ func (s *followerStates) resetLag() {
 	*s = slices.DeleteFunc(*s, func(f *followerState) bool { return !f.outlastsLeader() })
 	for _, f := range *s {
 		f.followerLag = followerLag{}
+	}
+}
+
+// forgetFormer removes the entries of replicas that neither the metadata nor Raft has any more. One that is still sending
+// stays until a later call. The caller holds mu.
+func (r *replicated) forgetFormer(replicas []Replica) {
+	conf, before := r.g.Conf(), len(r.followers)
+	members := slices.Concat(conf.Voters, conf.VotersOutgoing, conf.Learners)
+	r.followers = slices.DeleteFunc(r.followers, func(f *followerState) bool {
+		assigned := slices.ContainsFunc(replicas, func(m Replica) bool { return m.ID == f.id })
+		return !assigned && !slices.Contains(members, f.id) && !f.sending()
+	})
+
+	if len(r.followers) < before {
+		r.publishUnfit()
 	}
 }

@@ -30,6 +30,7 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 			delete(r.nodes, id)
 		}
 	}
+	r.forgetFormer(s.Replicas)
 	target := slices.DeleteFunc(slices.Clone(s.Replicas), func(m Replica) bool { return m.isIn(s.Removing) })
 	if slices.Equal(target, r.target) && len(s.Adding)+len(s.Removing)+len(s.Lost) == 0 {
 		return changed
