@@ -59,7 +59,9 @@ func (r *replicated) setDetour(on bool) {
 		}
 
 		for _, f := range ranked {
-			r.recall(f)
+			if f != nil { // forgetFormer leaves gaps
+				r.recall(f)
+			}
 		}
 		r.detours = nil
 	}

@@ -38,11 +38,13 @@ func (l *followerLag) setCaughtAt(tick int) {
 }
 
 // outlastsLeader reports whether a field outside followerLag is set.
-func (f *followerState) outlastsLeader() bool { return f.unfit || f.sending() }
+func (f *followerState) outlastsLeader() bool {
+	return f.reserves() || f.shipDeadline > 0 || f.unfit || f.detour != nil
+}
 
-// sending reports whether a field is set that holds messages, a part of a window, or a deadline.
-func (f *followerState) sending() bool {
-	return f.shipDeadline > 0 || len(f.held) > 0 || f.backlog != nil || f.transfer != nil || f.detour != nil
+// reserves reports whether the replica has messages, or a part of a window or throttle, that must be released.
+func (f *followerState) reserves() bool {
+	return len(f.held) > 0 || f.backlog != nil || f.transfer != nil
 }
 
 // followerStates is sorted by replica id, so that a simulation is deterministic. An entry does not imply membership,
@@ -84,14 +86,14 @@ func (s *followerStates) resetLag() {
 	}
 }
 
-// forgetFormer removes the entries of replicas that neither the metadata nor Raft has any more. One that is still sending
-// stays until a later call. The caller holds mu.
+// forgetFormer removes the entries of replicas that neither the metadata nor Raft has any more. An entry that still
+// reserves something stays until a later call. The caller holds mu.
 func (r *replicated) forgetFormer(replicas []Replica) {
 	conf, before := r.g.Conf(), len(r.followers)
 	members := slices.Concat(conf.Voters, conf.VotersOutgoing, conf.Learners)
 	r.followers = slices.DeleteFunc(r.followers, func(f *followerState) bool {
 		assigned := slices.ContainsFunc(replicas, func(m Replica) bool { return m.ID == f.id })
-		return !assigned && !slices.Contains(members, f.id) && !f.sending()
+		return !assigned && !slices.Contains(members, f.id) && !f.reserves()
 	})
 
 	if len(r.followers) < before {

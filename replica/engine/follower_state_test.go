@@ -49,3 +49,16 @@ func TestReplicaStaysUnfitWhileRaftCountsIt(t *testing.T) {
 		}
 	})
 }
+
+func TestReplicaOnTheDetourIsForgotten(t *testing.T) {
+	withDetour(t, func(l *slowLink, p *Partition) {
+		staying := on(1, 2)
+		l.f.open(Spec{Replicas: on(1, 2, 3), Removing: on(3), Detour: true})
+		wantPlacedSomewhere(l.f.t, l.f, staying)
+		l.f.open(Spec{Replicas: staying, Detour: true})
+		wantForgotten(l.f.t, p, 30)
+
+		l.f.open(Spec{Replicas: staying}) // This recalls the appends of the remaining follower.
+		mustCommit(l.f.t, p, "direct")
+	})
+}
