@@ -12,7 +12,7 @@ type followerState struct {
 	id uint64
 	followerLag
 
-	// These outlast a change of leader, until the code that set them clears them.
+	// These outlast a change of leader, until the code that set them clears them, or forgetFormer removes the entry.
 	unfit        bool                // it is out of use (damage.go)
 	shipDeadline int                 // the tick at which its snapshot transfer times out (ship.go)
 	held         []transport.Message // appends that wait for the throttle or the window (throttle.go)
