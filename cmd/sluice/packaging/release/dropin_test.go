@@ -254,6 +254,7 @@ func TestProgramsOfTheImages(t *testing.T) {
 	}
 
 	run := newEngine(t).run(service{Command: []string{"sleep", "infinity"}})
+	run.awaitProgram("sleep")
 	if got := succeed(t, run.exec("pgrep", "-f", "sleep inf")); got != "1" {
 		t.Errorf("pgrep found %q", got)
 	}

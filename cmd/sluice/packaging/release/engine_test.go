@@ -272,6 +272,19 @@ func (c *container) awaitLog(pattern string) time.Time {
 	}
 }
 
+// awaitProgram waits until the main process runs a program. Several others precede it, and the process has no command line
+// while one replaces another.
+func (c *container) awaitProgram(name string) {
+	c.t.Helper()
+	eventually(c.t, func() error {
+		program, _, _ := strings.Cut(read(c.t, fmt.Sprintf("/proc/%d/cmdline", c.process.Pid)), "\x00")
+		if filepath.Base(program) != name {
+			return fmt.Errorf("the container runs %q, not %s", program, name)
+		}
+		return nil
+	})
+}
+
 // exec is "docker exec".
 func (c *container) exec(argv ...string) *exec.Cmd {
 	enter := []string{"--target", fmt.Sprint(c.process.Pid), "--mount", "--net", "--pid", "--uts"}
