@@ -52,6 +52,7 @@ func TestElectionOnSlowDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFabric(t, 3)
 		defer f.close()
+		f.allUp()
 		for _, b := range f.brokers {
 			b.fs.(*vfs.ErrFS).Hook(func(op vfs.Op, _ string) error {
 				if op&(vfs.OpSync|vfs.OpSyncFS) != 0 {
@@ -62,9 +63,9 @@ func TestElectionOnSlowDisks(t *testing.T) {
 		}
 		f.open(Spec{Replicas: on(1, 2, 3)})
 		began := time.Now()
-		f.leader()
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("elected after %s", took)
+		epoch := f.leader().LeaderEpoch()
+		if took := time.Since(began); took > 2*time.Second || epoch != 1 {
+			t.Errorf("elected after %s, in epoch %d", took, epoch)
 		}
 	})
 }
