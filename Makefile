@@ -306,12 +306,8 @@ kafka-tests-short: kafka-tests ## the fixed part of them that CI runs, in under 
 kafka-tests-install: ## only fetch their jars and compile their harness, under ~/.cache/sluice
 	$(GO) run ./compat/kafkatests -install
 
-$(ZENSICAL)/installed:
-	rm -rf $(@D) && python3 -m venv $(@D)
-	$(@D)/bin/pip install -q --disable-pip-version-check -r compat/site/requirements.txt
-	touch $@
-
-site: $(ZENSICAL)/installed ## the manual as a static website with search, in bin/site; fails on a broken link (needs Python 3)
+site: ## the manual as a static website with search, in bin/site; fails on a broken link (needs the Python of .python-version)
+	compat/clients/venv $(ZENSICAL) compat/site/requirements.txt
 	rm -rf bin/site bin/site-source
 	$(ZENSICAL)/bin/python compat/site/stage.py bin/site-source
 	cd bin/site-source && $(ZENSICAL)/bin/zensical build --strict

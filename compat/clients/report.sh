@@ -61,18 +61,9 @@ needs() {
 # python_environment NAME REQUIREMENTS: creates the venv $CACHE/NAME with these packages, unless it exists; the script
 # ends as skipped if that fails
 python_environment() {
-  needs python3
   export PYTHONDONTWRITEBYTECODE=1
-  {
-    flock 9
-    cmp -s "$2" "$CACHE/$1/installed" && return
-    python3 -c 'import ensurepip, venv' 2>/dev/null ||
-      { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends python3-venv; }
-    rm -rf "${CACHE:?}/$1"
-    python3 -m venv "$CACHE/$1" &&
-      "$CACHE/$1/bin/pip" install -q --disable-pip-version-check -r "$2" &&
-      cp "$2" "$CACHE/$1/installed"
-  } 9>"$CACHE/lock" >&2 || { echo "skip: pip cannot fetch the packages of $2"; exit 0; }
+  flock "$CACHE/lock" "$CLIENTS/venv" "$CACHE/$1" "$2" >&2 ||
+    { echo "skip: cannot install the packages of $2 for Python $(<"$CLIENTS/../../.python-version")"; exit 0; }
 }
 
 # node_environment CLIENT: installs the packages of $CLIENTS/CLIENT in $CACHE/CLIENT, unless they are there; the script
