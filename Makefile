@@ -6,8 +6,8 @@ BIN := bin/sluice
 # git (or one that git refuses to read) has "devel" in place of those two.
 VCS := $(shell git -C $(CURDIR) status --porcelain >/dev/null 2>&1 && echo true || echo false)
 
-# Releases 0.1 to 0.12. Their data must keep working. Targets that use them need the git history.
-RELEASED := 2d8f9d3 1348085 9a30bd80 30fe13f9 a64e3349 b9282887 65430c51 ffb3d521 3bcef3ec f8ab2d1a 21fbca5b 5de1d5db
+# Releases 0.1 to 0.13. Their data must keep working. Targets that use them need the git history.
+RELEASED := 2d8f9d3 1348085 9a30bd80 30fe13f9 a64e3349 b9282887 65430c51 ffb3d521 3bcef3ec f8ab2d1a 21fbca5b 5de1d5db f2f97b96
 
 # Pinned tools, installed on first use. All checkouts share them, so each folder's name has the version.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/sluice/tools

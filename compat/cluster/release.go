@@ -37,6 +37,7 @@ var releases = [...]release{
 	{commit: "f8ab2d1a", variable: "SLUICE_RELEASE_10_BIN"},
 	{commit: "21fbca5b", variable: "SLUICE_RELEASE_11_BIN"},
 	{commit: "5de1d5db", variable: "SLUICE_RELEASE_12_BIN"},
+	{commit: "f2f97b96", variable: "SLUICE_RELEASE_13_BIN"},
 }
 
 // ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. compat/release.sh builds it

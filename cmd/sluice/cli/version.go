@@ -16,7 +16,7 @@ import (
 const kafkaLevel = "4.4"
 
 // nextRelease is the release that an untagged build precedes.
-const nextRelease = "v0.13.0"
+const nextRelease = "v0.14.0"
 
 // version is what the build says of itself.
 func version() string {

@@ -36,11 +36,11 @@ func TestSoftwareVersion(t *testing.T) {
 
 func TestNameVersion(t *testing.T) {
 	for in, want := range map[string]string{
-		"":                                   "v0.13.0-devel",
-		"(devel)":                            "v0.13.0-devel",
+		"":                                   "v0.14.0-devel",
+		"(devel)":                            "v0.14.0-devel",
 		"v0.3.1":                             "v0.3.1",
-		"v0.0.0-20261226101754-de1202ef1234": "v0.13.0-0.20261226101754-de1202ef1234",
-		"v0.2.1-0.20261226101754-de1202ef1234+dirty": "v0.13.0-0.20261226101754-de1202ef1234+dirty",
+		"v0.0.0-20261226101754-de1202ef1234": "v0.14.0-0.20261226101754-de1202ef1234",
+		"v0.2.1-0.20261226101754-de1202ef1234+dirty": "v0.14.0-0.20261226101754-de1202ef1234+dirty",
 	} {
 		if got := nameVersion(in); got != want {
 			t.Errorf("%q: got %q, want %q", in, got, want)
