@@ -11,7 +11,9 @@ export CGO_ENABLED=0 GOWORK=off
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/sluice/releases/$("$go" env GOVERSION GOOS GOARCH | tr -cs 'a-zA-Z0-9.' -)
 
 for commit; do
-  binary=$cache$commit/sluice
+  # A release for Go 1.26 keeps that version's encoding/json. Otherwise both sides of a test would have the new one.
+  export GOEXPERIMENT=$(git show "$commit:go.mod" | sed -n 's/^go 1\.26.*/nojsonv2/p')
+  binary=$cache$commit${GOEXPERIMENT:+-$GOEXPERIMENT}/sluice
   if [ ! -x "$binary" ]; then
     mkdir -p "$work/$commit" "$(dirname "$binary")"
     git archive "$commit" | tar -x -C "$work/$commit"

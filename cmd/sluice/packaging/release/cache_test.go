@@ -91,6 +91,7 @@ func distOf(commit string) (string, error) {
 
 	return cached("releases/dist-"+hostPlatform.arch+"-"+commit, func(dir string) error {
 		const script = `mkdir "$1"; git -C "$0" archive "$2" | tar -x -C "$1"
+			export GOEXPERIMENT=$(sed -n 's/^go 1\.26.*/nojsonv2/p' "$1/go.mod") # as in compat/release.sh
 			go -C "$1/cmd/sluice/packaging/release" run . -platforms "$3" -out "$4"`
 		tree := filepath.Join(checkout.temp, commit)
 		_, err := output(exec.Command("bash", "-o", "pipefail", "-ec", script, checkout.root, tree, commit, hostPlatform.String(), dir))
