@@ -171,8 +171,8 @@ func TestExplain(t *testing.T) {
 func TestNeeds(t *testing.T) {
 	for text, want := range map[string]string{
 		`key = 'a'`: "[{ [a] }]",
-		`'a' = key AND header('h') IN ('b', 'c')`:                                      "[{ [a] } {h [b c] }]",
-		`key = 'a' OR key = 'b'`:                                                       "[]",
+		`'a' = key AND header('h') IN ('b', 'c')`: "[{ [a] } {h [b c] }]",
+		`key = 'a' OR key = 'b'`:                  "[]",
 		`NOT key = 'a' AND key <> 'b' AND key = 7 AND value = 'c' AND key IN ('a', 7)`: "[]",
 	} {
 		if got := fmt.Sprintf("%s", compile(t, text).Needs()); got != want {
