@@ -10,8 +10,9 @@ import (
 // The memory that compiling takes for each part of a pattern.
 const (
 	instructionCost = 256
-	// unicodeClassCost is that of \p or \P, which the parser expands to as many as 700 ranges before any limit applies.
-	unicodeClassCost = 64 << 10
+	// unicodeClassCost is that of \p or \P, which the parser expands to some 700 ranges before any limit applies.
+	// It grows with each version of Unicode, and is highest in an alternation.
+	unicodeClassCost = 96 << 10
 	// onePassCost is that of an anchored pattern within maxOnePassWork.
 	onePassCost = 128 << 10
 )

@@ -25,7 +25,8 @@ func TestParseCostCoversDensePatterns(t *testing.T) {
 
 	for _, pattern := range []string{
 		repeat(".", 4000), repeat("()", 2000), repeat("(?=a)", 800), repeat("a{0,99}", 100), "((" + repeat("a", 40) + "){10}){99}",
-		repeat(`\PC`, 100), repeat(`\pL|`, 100), "[" + repeat(`\pL`, 100) + "]", repeat(`\pL`, 100) + "(?=a)", repeat(`\pL`, 100) + "(",
+		repeat(`\PC`, 100), repeat(`\PC|`, 100), repeat(`(?i)\pL|`, 100),
+		repeat(`\pL|`, 100), "[" + repeat(`\pL`, 100) + "]", repeat(`\pL`, 100) + "(?=a)", repeat(`\pL`, 100) + "(",
 		`^(\pL{30}){30}$`, `^\pL{1,11}$`, optional(39), optional(490),
 	} {
 		quoted, _ := json.Marshal(pattern)
