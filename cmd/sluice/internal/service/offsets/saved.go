@@ -102,11 +102,11 @@ func jsonEntries(text string) (entries []json.RawMessage, _ error) {
 func parseEntry(entry json.RawMessage) (p service.Partition, at groupadmin.Position, _ error) {
 	var o savedOffset
 	err := json.Unmarshal(entry, &o)
+	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok { // It is inside an UnmarshalTypeError.
+		return p, at, fmt.Errorf(`"metadata_base64": %w`, corrupt)
+	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
 		return p, at, fmt.Errorf("%q cannot be a JSON %.40s", wrong.Field, wrong.Value)
-	}
-	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
-		return p, at, fmt.Errorf(`"metadata_base64": %w`, corrupt)
 	}
 	if err != nil || o.Topic == "" || o.Partition == nil || o.Offset == nil {
 		return p, at, errors.New(`expected an object with "topic", "partition" and "offset"`)
