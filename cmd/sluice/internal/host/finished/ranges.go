@@ -86,6 +86,8 @@ const (
 	rangesPrefix = "sluice-finished-1:"
 	// maxDecodedRanges is above what the longest metadata, 32,767 bytes, needs for any likely set.
 	maxDecodedRanges = 16 << 20
+	// periodicLevel is flate's lowest level with a full search for matches. The default one doubles the size of a regular set.
+	periodicLevel = 7
 )
 
 var errMalformedRanges = errors.New("the list of finished dead letters in the offset's metadata is malformed")
@@ -103,7 +105,7 @@ func (rs Ranges) Encode() string {
 		at = r.To
 	}
 	var shortest []byte
-	for _, level := range []int{flate.HuffmanOnly, flate.DefaultCompression} { // for irregular and for periodic sets
+	for _, level := range []int{flate.HuffmanOnly, periodicLevel} { // for irregular and for periodic sets
 		var packed bytes.Buffer
 		w, _ := flate.NewWriter(&packed, level) // The level is valid, and a buffer accepts every write.
 		_, _ = w.Write(plain)

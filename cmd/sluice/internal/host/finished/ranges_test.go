@@ -64,6 +64,30 @@ func TestStoredRangesStayReadable(t *testing.T) {
 	}
 }
 
+// periodic returns n ranges, whose distances and lengths repeat with the given periods.
+func periodic(n, distances, lengths int64) (rs Ranges) {
+	for i := range n {
+		from := rs.End() + 1 + i%distances
+		rs = append(rs, Range{from, from + 1 + i%lengths})
+	}
+	return rs
+}
+
+// The sample has matches and Huffman codes, as release 0.13 with Go 1.26 wrote them.
+func TestCompressedRangesStayReadable(t *testing.T) {
+	got, err := Decode(rangesPrefix + "7MpbCcAADMVQctOHf8djzMAEFPITOJBo0Rn3GyrtsMG3spmsJ0/+l08AAAD//w")
+	if err != nil || !slices.Equal(got, periodic(300, 7, 3)) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+// A broker accepts 4,096 bytes of metadata by default.
+func TestEveryOtherOfTwoMillionOffsetsFits(t *testing.T) {
+	if n := len(periodic(1_000_000, 1, 1).Encode()); n > 4096 {
+		t.Errorf("the metadata has %d bytes", n)
+	}
+}
+
 func FuzzDecodeRanges(f *testing.F) {
 	f.Add(Ranges{{3, 4}, {10, 1 << 62}}.Encode())
 	f.Add(rangesPrefix + "!")
