@@ -40,7 +40,7 @@ func TestDarwinCheckFindsLinuxOnlyCode(t *testing.T) {
 	const body = "\nimport \"syscall\"\nfunc _() { _ = syscall.SysProcAttr{}.Pdeathsig }\n"
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod":           "module planted\ngo 1.26\n",
+		"go.mod":           "module planted\ngo 1.27\n",
 		"code.go":          "package planted" + body,
 		"internal_test.go": "package planted" + body,
 		"external_test.go": "package planted_test" + body,

@@ -4,7 +4,7 @@
 #   docker build -f cmd/sluice/packaging/Dockerfile -t sluice-dev --target dev .
 #
 # BuildKit sets BUILDPLATFORM and TARGETARCH. The defaults are for the older builder, which builds for its own machine.
-FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.27 AS build
 ARG TARGETARCH
 ARG OUT=/out
 WORKDIR /src
