@@ -3,15 +3,12 @@ package recordjson
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"time"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -27,24 +24,28 @@ var errIncomplete = errors.New("the JSON object is incomplete; the input may be 
 
 // Parse reads one line. Only the field "value" is required, because a missing one would be stored as a tombstone.
 func Parse(line []byte) (Line, error) {
-	p := parser{json.NewDecoder(bytes.NewReader(line))}
-	p.UseNumber()
+	p := parser{jsontext.NewDecoder(bytes.NewBuffer(line))}
 	parsed, err := p.record()
+	syntax, malformed := errors.AsType[*jsontext.SyntacticError](err)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return Line{}, errIncomplete
+	case errors.Is(err, jsontext.ErrDuplicateName):
+		return Line{}, fmt.Errorf("field %.60q appears twice", syntax.JSONPointer.LastToken())
+	case malformed && jsontext.Value(line).IsValid(jsontext.AllowInvalidUTF8(true)):
+		return Line{}, errors.New("the text is not valid UTF-8; other bytes need base64")
+	case malformed:
+		return Line{}, fmt.Errorf("invalid JSON at byte %d: %w", syntax.ByteOffset+1, syntax.Err)
 	case err != nil:
 		return Line{}, err
 	case len(bytes.Trim(line[p.InputOffset():], " \t\r\n")) > 0:
 		return Line{}, errors.New("text follows the JSON object; put one record on each line")
-	case !utf8.Valid(line) || hasLoneSurrogate(line): // Package json replaces both silently.
-		return Line{}, errors.New("the text is not valid UTF-8; other bytes need base64")
 	}
 	return parsed, nil
 }
 
-// parser reads tokens, because json.Unmarshal accepts repeated fields, names in any case, and null for a number.
-type parser struct{ *json.Decoder }
+// parser reads tokens, so that it rejects null for a number and can name the field of each error.
+type parser struct{ *jsontext.Decoder }
 
 // part is a key or a value with its encoding.
 type part struct {
@@ -61,7 +62,7 @@ func (p parser) record() (line Line, err error) {
 	err = p.object(func(name string) (err error) {
 		switch name {
 		case "topic":
-			r.Topic, err = scalar[string](p, "a string")
+			r.Topic, err = p.scalar(jsontext.KindString, "a string")
 		case "partition":
 			r.Partition, err = p.partition()
 		case "timestamp_ms":
@@ -69,19 +70,19 @@ func (p parser) record() (line Line, err error) {
 		case "key":
 			err = p.text(&key)
 		case "key_encoding":
-			key.encoding, err = scalar[string](p, "a string")
+			key.encoding, err = p.scalar(jsontext.KindString, "a string")
 		case "key_decoded":
-			line.KeyDecoded, err = scalar[bool](p, "true or false")
+			line.KeyDecoded, err = p.boolean()
 		case "value":
 			err = p.text(&value)
 		case "value_encoding":
-			value.encoding, err = scalar[string](p, "a string")
+			value.encoding, err = p.scalar(jsontext.KindString, "a string")
 		case "value_decoded":
-			line.ValueDecoded, err = scalar[bool](p, "true or false")
+			line.ValueDecoded, err = p.boolean()
 		case "headers":
 			r.Headers, err = p.headers()
 		case "offset", "timestamp_type", "delivery_count": // The broker sets these.
-			err = p.Decode(new(json.RawMessage))
+			err = p.SkipValue()
 		case "tstype", "payload":
 			err = fmt.Errorf("%w; the format of kcat -J is not supported, so save the records with sluice consume -J --raw", errUnknownField)
 		default:
@@ -104,11 +105,11 @@ func (p parser) record() (line Line, err error) {
 var errUnknownField = errors.New("sluice consume -J writes no such field")
 
 func (p parser) headers() (all []kgo.RecordHeader, err error) {
-	if err := p.open('[', "a JSON array"); err != nil {
+	if err := p.open(jsontext.KindBeginArray, "a JSON array"); err != nil {
 		return nil, err
 	}
 
-	for p.More() {
+	for p.PeekKind() != jsontext.KindEndArray {
 		h, err := p.header()
 		if err != nil {
 			return nil, fmt.Errorf("header %d: %w", len(all)+1, err)
@@ -116,7 +117,7 @@ func (p parser) headers() (all []kgo.RecordHeader, err error) {
 		all = append(all, h)
 	}
 
-	_, err = p.Token()
+	_, err = p.ReadToken()
 	return all, err
 }
 
@@ -132,7 +133,7 @@ func (p parser) header() (h kgo.RecordHeader, err error) {
 		case "value":
 			err = p.text(&value)
 		case "value_encoding":
-			value.encoding, err = scalar[string](p, "a string")
+			value.encoding, err = p.scalar(jsontext.KindString, "a string")
 		default:
 			err = errUnknownField
 		}
@@ -160,57 +161,59 @@ func (p parser) header() (h kgo.RecordHeader, err error) {
 
 // object calls field to read the value of each name.
 func (p parser) object(field func(name string) error) error {
-	if err := p.open('{', "a JSON object"); err != nil {
+	if err := p.open(jsontext.KindBeginObject, "a JSON object"); err != nil {
 		return err
 	}
 
-	var seen []string
-	for p.More() {
-		name, err := scalar[string](p, "a field's name")
+	for p.PeekKind() != jsontext.KindEndObject {
+		name, err := p.scalar(jsontext.KindString, "a field's name")
 		if err != nil {
 			return err
 		}
-		if slices.Contains(seen, name) {
-			return fmt.Errorf("field %q appears twice", name)
-		}
-		seen = append(seen, name)
-
 		if err := field(name); err != nil {
 			return fmt.Errorf("field %.60q: %w", name, err)
 		}
 	}
 
-	_, err := p.Token()
+	_, err := p.ReadToken()
 	return err
 }
 
-func (p parser) open(delimiter json.Delim, want string) error {
-	token, err := p.Token()
+func (p parser) open(kind jsontext.Kind, want string) error {
+	token, err := p.ReadToken()
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return err
 	}
-	if token != delimiter {
+	if token.Kind() != kind {
 		return errors.New("expected " + want)
 	}
 	return nil
 }
 
-func scalar[T string | bool | json.Number](p parser, want string) (T, error) {
-	token, err := p.Token()
-	value, ok := token.(T)
-	if err == nil && !ok {
+// scalar returns the text of a string or a number.
+func (p parser) scalar(kind jsontext.Kind, want string) (string, error) {
+	token, err := p.ReadToken()
+	if err == nil && token.Kind() != kind {
 		err = errors.New("expected " + want)
 	}
-	return value, err
+	return token.String(), err
+}
+
+func (p parser) boolean() (bool, error) {
+	token, err := p.ReadToken()
+	if err == nil && token.Kind() != jsontext.KindTrue && token.Kind() != jsontext.KindFalse {
+		err = errors.New("expected true or false")
+	}
+	return token.Kind() == jsontext.KindTrue, err
 }
 
 func (p parser) integer(bits int) (int64, error) {
-	number, err := scalar[json.Number](p, "an integer")
+	number, err := p.scalar(jsontext.KindNumber, "an integer")
 	if err != nil {
 		return 0, err
 	}
 
-	n, err := strconv.ParseInt(number.String(), 10, bits)
+	n, err := strconv.ParseInt(number, 10, bits)
 	if err != nil {
 		return 0, fmt.Errorf("%.30s is not an integer of %d bits", number, bits)
 	}
@@ -235,11 +238,11 @@ func (p parser) timestamp() (time.Time, error) {
 }
 
 func (p parser) text(into *part) error {
-	token, err := p.Token()
+	token, err := p.ReadToken()
 	into.given = true
-	if text, ok := token.(string); ok {
-		into.text = &text
-	} else if err == nil && token != nil {
+	if token.Kind() == jsontext.KindString {
+		into.text = new(token.String())
+	} else if err == nil && token.Kind() != jsontext.KindNull {
 		err = errors.New("expected a string or null")
 	}
 	return err
@@ -263,34 +266,4 @@ func (t part) bytes(name string) ([]byte, error) {
 		return nil, fmt.Errorf("the %s has %w", name, err)
 	}
 	return decoded, nil
-}
-
-// hasLoneSurrogate reports whether valid JSON has an escape for half of a UTF-16 pair.
-func hasLoneSurrogate(text []byte) bool {
-	for {
-		at := bytes.IndexByte(text, '\\')
-		if at < 0 {
-			return false
-		}
-		text = text[at:]
-
-		length := 2
-		if first := escapedRune(text); utf16.IsSurrogate(first) {
-			if utf16.DecodeRune(first, escapedRune(text[6:])) == utf8.RuneError {
-				return true
-			}
-			length = 12
-		}
-		text = text[length:]
-	}
-}
-
-// escapedRune returns 0 unless valid JSON continues with a \u escape.
-func escapedRune(text []byte) rune {
-	if !bytes.HasPrefix(text, []byte(`\u`)) {
-		return 0
-	}
-
-	n, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // The decoder has checked the digits.
-	return rune(n)
 }
