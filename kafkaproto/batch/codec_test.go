@@ -75,6 +75,26 @@ func TestCodecsAgainstFranzGo(t *testing.T) {
 	}
 }
 
+// TestEveryLevel covers what compression.gzip.level, compression.lz4.level and compression.zstd.level accept. The levels
+// of zstd go on to -131072, and all below 3 select one encoder.
+func TestEveryLevel(t *testing.T) {
+	src := bytes.Repeat([]byte("every level of every codec "), 4)
+	theirs := kgo.DefaultDecompressor()
+	for codec, bounds := range map[Codec][2]int{Gzip: {-1, 9}, Snappy: {0, 0}, LZ4: {0, 17}, Zstd: {-128, 22}} {
+		for level := bounds[0]; level <= bounds[1]; level++ {
+			packed, err := codec.shrink(nil, src, level)
+			if err != nil {
+				t.Fatalf("%v at level %d: %v", codec, level, err)
+			}
+
+			got, err := theirs.Decompress(packed, kgo.CompressionCodecType(codec))
+			if err != nil || !bytes.Equal(got, src) || !bytes.Equal(expanded(t, codec, packed, 1<<20), src) {
+				t.Fatalf("%v at level %d gives %q, %v", codec, level, got, err)
+			}
+		}
+	}
+}
+
 // TestZstdStreams reads frames that do not say how much they hold, as Java's and C's streaming
 // encoders write them, in many sizes and in several frames.
 func TestZstdStreams(t *testing.T) {

@@ -133,7 +133,8 @@ func shrinkLZ4(dst, src []byte, level int) ([]byte, error) {
 func shrinkZstd(dst, src []byte, level int) ([]byte, error) {
 	speed := zstd.SpeedDefault
 	if level != 0 {
-		speed = zstd.EncoderLevelFromZstd(level)
+		// Levels 18 to 22 would select a still slower encoder, which would hold up the producer's connection.
+		speed = min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
 	}
 	e, ok := zstdEncoders[speed].Get().(*zstd.Encoder)
 	if !ok {
