@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/big"
 	"regexp"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -97,5 +99,14 @@ func flagError(cmd *cobra.Command, err error) error {
 		}
 		return usagef("unknown flag --%s for %q%s", unknown, cmd.CommandPath(), hint)
 	}
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok && isOutOfRange(invalid) {
+		text = strings.TrimSuffix(text, invalid.Unwrap().Error()) + "value out of range"
+	}
 	return usagef("%s; see %q", parsing.ReplaceAllString(text, ""), cmd.CommandPath()+" --help")
+}
+
+// isOutOfRange reports whether pflag demands an integer of a value that is one.
+func isOutOfRange(invalid *pflag.InvalidValueError) bool {
+	_, isInteger := new(big.Int).SetString(invalid.GetValue(), 0)
+	return isInteger && strings.HasSuffix(invalid.Error(), " integer")
 }
