@@ -52,7 +52,8 @@ func TestClusterReportOnBinary(t *testing.T) {
 	for _, node := range []string{"node-1/", "node-2/"} {
 		for name, want := range map[string]string{
 			"version.txt": "feature level", "settings.properties": "super.users=User:admin\n", "metrics.txt.gz": "go_goroutines",
-			"goroutine.pprof": "runtime.gopark", "heap.pprof": "inuse_space", "cpu.pprof": "nanoseconds",
+			"goroutine.pprof": "runtime.gopark", "goroutineleak.pprof": "goroutineleak",
+			"heap.pprof": "inuse_space", "cpu.pprof": "nanoseconds",
 		} {
 			if !strings.Contains(files[node+name], want) {
 				t.Errorf("%s%s lacks %q", node, name, want)

@@ -55,7 +55,7 @@ func (n *Node) report(ctx context.Context) ext.NodeReport {
 			r.Files[name] = content
 		}
 	}
-	for _, name := range []string{"goroutine", "heap"} {
+	for _, name := range []string{"goroutine", "goroutineleak", "heap"} {
 		var profile bytes.Buffer
 		err := pprof.Lookup(name).WriteTo(&profile, 0)
 		add(name+".pprof", profile.Bytes(), err)
