@@ -69,11 +69,6 @@ func spawn(t *testing.T) {
 		"-test.run=" + strings.Join(levels, "/"), "-test.count=1", "-test.testlogfile=", fmt.Sprint("-test.v=", testing.Verbose()),
 	})...)
 	cmd.Env = append(os.Environ(), nameVar+"="+t.Name(), "TMPDIR="+dir, "GOTMPDIR="+dir, "SLUICE_ARTIFACTS="+artifactsDir())
-	if raceDetector {
-		// Go 1.26 runs all timers of a bubble in one context of the race detector, which crashes if two threads use it at once
-		// (golang/go#78156). The detector follows synchronization, so it still finds races with one thread.
-		cmd.Env = append(cmd.Env, "GOMAXPROCS=1")
-	}
 	cmd.SysProcAttr, cmd.WaitDelay = endWithParent(), time.Second
 	out, err := cmd.CombinedOutput()
 	switch {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -117,7 +116,7 @@ func (c *settingCheck) run(t *testing.T, change settingChange) (observed bool) {
 		defer runtime.GC()
 		defer runtime.GC()
 	}
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newSettingsRig(t, c)
 		if c.before != nil {
 			c.before(r)
@@ -160,7 +159,7 @@ func limitsConnections(t *testing.T, change settingChange, value string) bool {
 // TestClusterDefaultMinInSync sets min.insync.replicas=3 as a cluster default while a topic is in use. With one of three
 // brokers down, acks=all must fail until the default is removed.
 func TestClusterDefaultMinInSync(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newSettingsRig(t, &settingCheck{brokers: 3, replicas: 3})
 		alter := func(op kmsg.IncrementalAlterConfigOp) {
 			req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -180,11 +179,4 @@ func TestClusterDefaultMinInSync(t *testing.T) {
 		alter(kmsg.IncrementalAlterConfigOpDelete)
 		r.write(keyed("two replicas", 1))
 	})
-}
-
-// inBubble runs a test in virtual time on one processor. In Go 1.26, timers that fire immediately share their bubble's
-// race detector context, and the detector crashes if two of them fire in parallel.
-func inBubble(t *testing.T, test func(*testing.T)) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	synctest.Test(t, test)
 }
