@@ -92,15 +92,12 @@ func parseIPOverrides(value string) (map[string]int, error) {
 		if item = strings.TrimSpace(item); item == "" {
 			continue
 		}
-		i := strings.LastIndexByte(item, ':')
-		if i <= 0 {
+		host, count, _ := strings.CutLast(item, ":")
+		n, err := strconv.Atoi(strings.TrimSpace(count))
+		if host == "" || err != nil || n < 0 {
 			return nil, invalid("max.connections.per.ip.overrides", value, "not host:count pairs")
 		}
-		n, err := strconv.Atoi(strings.TrimSpace(item[i+1:]))
-		if err != nil || n < 0 {
-			return nil, invalid("max.connections.per.ip.overrides", value, "not host:count pairs")
-		}
-		overrides[strings.Trim(item[:i], "[]")] = n
+		overrides[strings.Trim(host, "[]")] = n
 	}
 	return overrides, nil
 }

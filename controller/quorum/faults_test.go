@@ -82,8 +82,7 @@ func faults(t *testing.T, seed uint64) {
 		f.brokers[i].start()
 	}
 	f.enrolled(f.brokers...)
-	time.Sleep(commandTimeout)
-	synctest.Wait()
+	synctest.Sleep(commandTimeout)
 	img := f.agree()
 	h.mu.Lock()
 	defer h.mu.Unlock()

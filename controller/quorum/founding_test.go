@@ -348,8 +348,7 @@ func TestRejoinOnlyOwnCluster(t *testing.T) {
 			start(seed, roles[1])
 			f.enrolled(seed)
 			start(b, "broker")
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			id, err := readIdentity(b.fs, "data")
 			if err != nil || *id != before.Identity || len(seed.controller().Image().Nodes()) != 1 {
 				t.Fatalf("%v: the broker has entered the second cluster as %+v (%v)", roles, id, err)

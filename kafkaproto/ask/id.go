@@ -24,8 +24,8 @@ func (id ID) String() string {
 // ParseID reads what String gives.
 func ParseID(s string) (ID, error) {
 	wrong := fmt.Errorf("%q is not a record id: expected <topic id>-<partition>-<offset>", s)
-	rest, offset, ok := cutLast(s)
-	topic, partition, ok2 := cutLast(rest)
+	rest, offset, ok := strings.CutLast(s, "-")
+	topic, partition, ok2 := strings.CutLast(rest, "-")
 	if !ok || !ok2 {
 		return ID{}, wrong
 	}
@@ -44,13 +44,4 @@ func ParseID(s string) (ID, error) {
 	}
 	id.Partition, id.Offset = int32(p), kafkaproto.Offset(o)
 	return id, nil
-}
-
-// cutLast cuts at the last '-'.
-func cutLast(s string) (before, after string, ok bool) {
-	i := strings.LastIndexByte(s, '-')
-	if i < 0 {
-		return "", "", false
-	}
-	return s[:i], s[i+1:], true
 }

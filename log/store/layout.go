@@ -51,15 +51,12 @@ func partitionDir(name string) (tp kafkaproto.TopicPartition, gone, ok bool) {
 	if strings.HasSuffix(name, deleteSuffix) {
 		return tp, true, isMovedAway(name, deleteSuffix)
 	}
-	dash := strings.LastIndexByte(name, '-')
-	if dash <= 0 {
+	topic, digits, _ := strings.CutLast(name, "-")
+	n, err := strconv.ParseInt(digits, 10, 32)
+	if topic == "" || err != nil || n < 0 || strconv.FormatInt(n, 10) != digits {
 		return tp, false, false
 	}
-	n, err := strconv.ParseInt(name[dash+1:], 10, 32)
-	if err != nil || n < 0 || strconv.FormatInt(n, 10) != name[dash+1:] {
-		return tp, false, false
-	}
-	return kafkaproto.TopicPartition{Topic: name[:dash], Partition: int32(n)}, false, true
+	return kafkaproto.TopicPartition{Topic: topic, Partition: int32(n)}, false, true
 }
 
 // isMovedAway tells whether a name is one that deletedDir gives, with this suffix.

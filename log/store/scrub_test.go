@@ -158,8 +158,7 @@ func TestScrubKeepsNoDeletedLog(t *testing.T) {
 		if err := r.s.DeleteLogs(testID(1)); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(3 * scrubSegmentTime)
-		synctest.Wait()
+		synctest.Sleep(3 * scrubSegmentTime)
 		runtime.GC()
 		if deleted.Value() != nil || r.completed() {
 			t.Errorf("the deleted log is reachable, or the pass has ended: %+v", r.s.scrubber.state.Load())

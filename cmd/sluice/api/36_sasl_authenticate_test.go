@@ -48,8 +48,7 @@ func TestSessionExpiresInTheBacklog(t *testing.T) {
 						producer.send(req)
 					}
 				})
-				time.Sleep(4 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(4 * time.Second)
 				r.letGo()
 
 				for i, req := range requests {

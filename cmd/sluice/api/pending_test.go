@@ -131,8 +131,7 @@ func (r *remoteRig) run(outcome error, read func()) (loads int) {
 			continue
 		}
 		wantCode(r.t, "produce", ask[*kmsg.ProduceResponse](r.producer, r.produceRequest(), 12).Topics[0].Partitions[0].ErrorCode, nil)
-		time.Sleep(20 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(20 * time.Millisecond)
 		r.storage.Finish(outcome)
 		loads++
 	}

@@ -104,8 +104,7 @@ func TestPipelineKeepsTheCountDuringAnElection(t *testing.T) {
 
 		others.willing.Store(true)
 		r.broker.Engine.Campaign(id, 0)
-		time.Sleep(electionPatience)
-		synctest.Wait()
+		synctest.Sleep(electionPatience)
 
 		// The client reads every response, because an unread one can block the connection's reader.
 		others.full.Store(true)

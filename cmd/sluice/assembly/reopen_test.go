@@ -22,8 +22,7 @@ func testReopenBackoff(t *testing.T) {
 		r.mu.Lock() // orders what the test did before the next attempt
 		until := time.Now().Add(d)
 		r.mu.Unlock()
-		time.Sleep(time.Until(until))
-		synctest.Wait()
+		synctest.Sleep(time.Until(until))
 	}
 	began, full := time.Now(), errors.New("no space left")
 	var log strings.Builder

@@ -19,8 +19,7 @@ func TestPreparedWatch(t *testing.T) { synctest.Test(t, testPreparedWatch) }
 func testPreparedWatch(t *testing.T) {
 	var log output
 	advance := func(d time.Duration) {
-		time.Sleep(d)
-		synctest.Wait()
+		synctest.Sleep(d)
 	}
 	var there atomic.Pointer[coordinator.Prepared]
 	w := &preparedWatch{

@@ -52,8 +52,7 @@ func newSpreadRig(t *testing.T, fail error, changes ...func(*Options)) *spreadRi
 // want checks how many segments are being written, and whether they are synced.
 func (r *spreadRig) want(t *testing.T, least, most int32) {
 	t.Helper()
-	time.Sleep(2 * spreadStep)
-	synctest.Wait()
+	synctest.Sleep(2 * spreadStep)
 	started, synced := r.started.Load(), r.synced.Load()
 	if ended := least == spreadSegments; started < least || started > most || (synced == spreadSegments) != ended || (r.checkpoints.Load() == 1) != ended {
 		t.Fatalf("%d segments written, want %d to %d; %d synced; %d checkpoints", started, least, most, synced, r.checkpoints.Load())

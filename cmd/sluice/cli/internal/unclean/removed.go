@@ -64,9 +64,9 @@ func (r removedFiles) restoreForStore(fsys vfs.FS, dir string, level feature.Lev
 func (d *Directory) surveyUnidentified() error {
 	entries, err := d.fs.ReadDir(d.dir)
 	for _, e := range entries {
-		dash := strings.LastIndexByte(e.Name(), '-')
-		number, invalid := strconv.ParseInt(e.Name()[dash+1:], 10, 32)
-		if dash <= 0 || invalid != nil || !e.IsDir() {
+		topic, digits, _ := strings.CutLast(e.Name(), "-")
+		number, invalid := strconv.ParseInt(digits, 10, 32)
+		if topic == "" || invalid != nil || !e.IsDir() {
 			continue
 		}
 
@@ -74,7 +74,6 @@ func (d *Directory) surveyUnidentified() error {
 			if d.Survey.Unidentified == nil {
 				d.Survey.Unidentified = make(map[string]int32)
 			}
-			topic := e.Name()[:dash]
 			d.Survey.Unidentified[topic] = max(d.Survey.Unidentified[topic], int32(number))
 		}
 	}

@@ -38,13 +38,12 @@ func FormatOf(name, file string) string {
 // ParseReference parses NAME=SUBJECT[@VERSION]. The default is the latest version.
 func ParseReference(text string) (sr.SchemaReference, error) {
 	name, subject, _ := strings.Cut(text, "=")
+	subject, version, versioned := strings.CutLast(subject, "@")
 	ref := sr.SchemaReference{Name: name, Subject: subject, Version: Latest}
 	valid := true
-	if at := strings.LastIndexByte(subject, '@'); at >= 0 {
-		if ref.Subject = subject[:at]; subject[at+1:] != "latest" {
-			n, err := strconv.ParseInt(subject[at+1:], 10, 32)
-			ref.Version, valid = int(n), err == nil && n > 0
-		}
+	if versioned && version != "latest" {
+		n, err := strconv.ParseInt(version, 10, 32)
+		ref.Version, valid = int(n), err == nil && n > 0
 	}
 	if !valid || ref.Name == "" || ref.Subject == "" {
 		return ref, service.Errorf(service.Invalid, "invalid reference %.200q: must be NAME=SUBJECT[@VERSION]", text)

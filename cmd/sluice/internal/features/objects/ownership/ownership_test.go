@@ -133,8 +133,7 @@ func (c *cluster) writes() bool {
 // after waits, and then wants every node in a state.
 func (c *cluster) after(d time.Duration, want State) {
 	c.t.Helper()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	for i, n := range c.nodes {
 		if got := n.Status(); got.State != want {
 			c.t.Fatalf("node %d is %+v, want %s", i, got, want)
@@ -350,8 +349,7 @@ func TestPurge(t *testing.T) {
 		}
 		want := func(wait time.Duration, when string, objects, purges int) {
 			t.Helper()
-			time.Sleep(wait)
-			synctest.Wait()
+			synctest.Sleep(wait)
 			if got, pending := len(store.Keys("topics/")), len(slices.Collect(c.image.Load().Purges())); got != objects+2 || pending != purges {
 				t.Fatalf("%s: %d objects and %d purges, want %d and %d", when, got, pending, objects+2, purges)
 			}
