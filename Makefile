@@ -33,11 +33,11 @@ FOREIGN := /compat/(clients|chaos|upgrade|platforms)(/|$$)
 # Most tests of these packages run whole clusters in process, in virtual time. The names of the others end in OnBinary.
 CLUSTER := $(addprefix ./compat/,combination operations queues security mirror schemas tiering views internaltopics transactions prepared zones isolation)
 # The tests of these need the built binary or another program, except the console's that are named …InBubble.
-E2E := $(addprefix ./compat/,console rolling crash diff docs) ./cmd/sluice/internal/features/objects/objectstore
+E2E := $(addprefix ./compat/,console rolling crash diff docs) ./cmd/sluice/broker/features/objects/objectstore
 # These take the built binary to its limits of memory and size.
 LIMITS := $(addprefix ./compat/,memory scale)
 # make test runs these without a build tag, so it reuses what make build has compiled.
-QUICK := $(addsuffix /...,./kafkaproto ./log ./replica ./controller ./txn ./cmd/sluice/api ./cmd/sluice/assembly ./cmd/sluice/internal/access)
+QUICK := $(addsuffix /...,./kafkaproto ./log ./replica ./controller ./txn ./cmd/sluice/broker/api ./cmd/sluice/broker/assembly ./cmd/sluice/broker/access)
 # make test-rest runs what no other target does. make verify runs compat/tidy, and the tests of log/iolock need the tag.
 ELSEWHERE = $(shell $(GO) list $(QUICK) $(CLUSTER) $(E2E) $(LIMITS) ./compat/smoke ./compat/tidy)
 REST = $(filter-out $(ELSEWHERE),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)')) ./log/iolock
@@ -135,25 +135,25 @@ verify: ## formatting, vet, repository rules, generated docs
 
 generate: ## regenerate the docs tables that derive from the code
 	$(GO) test -count=1 ./compat/docs -run TestGenerated -update
-	$(GO) test -count=1 ./cmd/sluice/cli ./cmd/sluice/internal/host -run TestGenerated -update
+	$(GO) test -count=1 ./cmd/sluice/cli ./cmd/sluice/broker/host -run TestGenerated -update
 	$(GO) test -count=1 ./compat/tidy -update
 
 schema: ## regenerate the request layouts from Kafka's message definitions (needs a JDK and Maven)
 	$(GO) run ./compat/kafka/schemagen "$$(compat/kafka/kafka install)"/kafka-clients-*.jar \
-		"$$(KAFKA_VERSION=3.9.1 compat/kafka/kafka install)"/kafka-clients-*.jar cmd/sluice/api/internal/schema
+		"$$(KAFKA_VERSION=3.9.1 compat/kafka/kafka install)"/kafka-clients-*.jar cmd/sluice/broker/api/internal/schema
 
 tidy: ## go.mod and go.sum hold what is imported, no more
 	$(GO) mod tidy -diff
 
 # The race detector makes a test that copies much data ten times slower. So it omits the slowest packages that have only
 # one goroutine, and the sweeps. kafkaproto/batch runs once, with its invariants.
-SEQUENTIAL_PACKAGES := /(kraft|service/manual|controller/(config|meta|placement)|kafkaproto/feature|log/(keyindex|producer)|replica/group|share/internal/window)$$
+SEQUENTIAL_PACKAGES := /(kraft|ops/manual|controller/(config|meta|placement)|kafkaproto/feature|log/(keyindex|producer|schema/.*)|replica/group|share/internal/window)$$
 RACE_SKIPPED := compat/sweeps.txt
 RACE_OMITTED := /compat/|/kafkaproto/batch$$|$(SEQUENTIAL_PACKAGES)
 # CORE=1 keeps the libraries and the broker's request path. It omits the front ends, the features and their clusters,
 # the balancer, whose tests step a manual clock, and the largest tests.
 ifdef CORE
-RACE_OMITTED := $(RACE_OMITTED)|/cmd/sluice/(cli|admin|internal/(service|features))(/|$$)|/controller/balancer$$
+RACE_OMITTED := $(RACE_OMITTED)|/cmd/sluice/(cli|web|ops|broker/features)(/|$$)|/controller/balancer$$
 RACE_SKIPPED += compat/large.txt
 RACE_SAMPLE_PACKAGES :=
 endif

@@ -6,7 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice"
 	"github.com/sluicelog/sluice/cmd/sluice/cli"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manual"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/manual"
 	"github.com/sluicelog/sluice/docs"
 )
 

@@ -26,7 +26,7 @@ measure() {
   distance) bin/bench -distances 1,30,70 -pairs 1 -warm 20m "${more[@]}" ;;
   zones) bin/bench -zones "${more[@]}" ;;
   age) TMPDIR=/dev/shm bin/bench -age -age-scale 0.1 "${more[@]}" ;;
-  schemas) go_bench cmd/sluice/api -test.bench Validation -test.benchtime 50x -test.count 3 ;;
+  schemas) go_bench cmd/sluice/broker/api -test.bench Validation -test.benchtime 50x -test.count 3 ;;
   scale) go_bench compat/scale -test.bench 'Scale|Brokers' -test.benchtime 1x ;;
   lookup) SLUICE_BENCH_KEYS=10000000 go_bench log/store -test.bench 'Lookup$' -test.benchtime 20000x ;;
   *) echo "there is no part named $1" >&2 && false ;;

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/load"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/load"
 )
 
 // valueMark follows the sequence number in each value, so that the store can search for readable records.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/api"
 )
 
 // apiTable lists what is served, as the request table says.
@@ -35,7 +35,7 @@ func apiTable() (string, error) {
 
 // gapsTable is the table of the list that lies beside the handlers.
 func gapsTable() (string, error) {
-	text, err := os.ReadFile(filepath.Join(root, "cmd", "sluice", "api", "GAPS.md"))
+	text, err := os.ReadFile(filepath.Join(root, "cmd", "sluice", "broker", "api", "GAPS.md"))
 	if err != nil {
 		return "", err
 	}

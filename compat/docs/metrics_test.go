@@ -3,7 +3,7 @@ package docs
 import (
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 )
 
 // metricFamilies lists every metric of the broker.

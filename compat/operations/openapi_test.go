@@ -145,7 +145,7 @@ func (c *apiClient) checkComplete() {
 		c.t.Errorf("documented but not tested: %v", slices.Sorted(maps.Keys(c.unused)))
 	}
 	route := regexp.MustCompile(`"(?:([A-Z]+) (/[^"$]+)|(/api/[^"$]*[^"$/]))"`)
-	for _, folder := range []string{"admin", "admin/internal/httpapi"} {
+	for _, folder := range []string{"web/admin", "web/httpapi"} {
 		names, err := filepath.Glob(filepath.Join(cluster.Root(), "cmd/sluice", folder, "*.go"))
 		if err != nil || len(names) == 0 {
 			c.t.Fatalf("no source in %s: %v", folder, err)

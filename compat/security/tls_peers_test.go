@@ -43,7 +43,7 @@ func peerSecretSetting(t *testing.T) string {
 func TestKafkaConfigurationStartsUnchangedOnBinary(t *testing.T) {
 	t.Parallel()
 	stores := strings.NewReplacer(
-		"STORES", filepath.Join(cluster.Root(), "cmd/sluice/internal/access/keystore/testdata"),
+		"STORES", filepath.Join(cluster.Root(), "cmd/sluice/broker/access/keystore/testdata"),
 		"SECRETS", tlsFile(t, "store=store-pass\nkey=key-pass\n"),
 	).Replace("# Schl\xfcssel" + `
 config.providers=file

@@ -127,7 +127,7 @@ func TestDynamicTLS(t *testing.T) {
 		n.awaitHandshake(t, client, updated)
 
 		admin = kadm.NewClient(n.client(t, client))
-		stores := filepath.Join(cluster.Root(), "cmd/sluice/internal/access/keystore/testdata")
+		stores := filepath.Join(cluster.Root(), "cmd/sluice/broker/access/keystore/testdata")
 		alter("", prefix+"keystore.key=", prefix+"keystore.certificate.chain=", prefix+"truststore.certificates=",
 			prefix+"enabled.protocols=TLSv1.3", prefix+"keystore.type=JKS", prefix+"keystore.location="+stores+"/keytool.jks",
 			prefix+"keystore.password=store-pass", prefix+"key.password=key-pass", prefix+"truststore.type=PKCS12",

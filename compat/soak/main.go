@@ -64,7 +64,7 @@ var proofs = []proof{
 	{"short-lived producers", "./compat/sim", "TestShortLivedProducers", 1000, 1},
 	{"progress during lasting faults", "./compat/sim", "TestOutages", 2000, 1},
 	{"object storage with faults", "./compat/sim", "TestTiering", 500, 1},
-	{"uploads by deposed leaders", "./cmd/sluice/internal/features/objects/tiering", "TestModel", 5000, 1},
+	{"uploads by deposed leaders", "./cmd/sluice/broker/features/objects/tiering", "TestModel", 5000, 1},
 	{"power loss, log", "./log/store", "TestCrash", 1000, 1},
 	{"power loss, transactions in the log", "./log/store", "TestCrashTransactions", 1000, 1},
 	{"rules of recovery", "./log/store", "TestRules", 5000, 1},

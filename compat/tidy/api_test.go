@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/api"
 )
 
 // handlerFile is how a handler's file is named: key and name.
@@ -17,7 +17,7 @@ var handlerFile = regexp.MustCompile(`^\d\d+_[a-z_]+\.go$`)
 // TestHandlerFiles wants one file per row of the request table and no other, so that a listing of
 // the folder shows what is served; and a test beside each.
 func TestHandlerFiles(t *testing.T) {
-	folder := filepath.Join(root, "cmd", "sluice", "api")
+	folder := filepath.Join(root, "cmd", "sluice", "broker", "api")
 	want := map[string]bool{}
 	for _, row := range api.Supported {
 		want[fmt.Sprintf("%02d_%s.go", row.Key, snake(row.Name))] = true
@@ -32,16 +32,16 @@ func TestHandlerFiles(t *testing.T) {
 	}
 	for name := range found {
 		if handlerFile.MatchString(name) && !strings.HasSuffix(name, "_test.go") && !want[name] {
-			t.Errorf("cmd/sluice/api/%s handles no row of the table", name)
+			t.Errorf("cmd/sluice/broker/api/%s handles no row of the table", name)
 		}
 	}
 	for name := range want {
 		if !found[name] {
-			t.Errorf("cmd/sluice/api/%s is missing: its row is in the table", name)
+			t.Errorf("cmd/sluice/broker/api/%s is missing: its row is in the table", name)
 		}
 		test := strings.TrimSuffix(name, ".go") + "_test.go"
 		if !found[test] {
-			held.over(t, "untested", "cmd/sluice/api/"+name, 1, "has no "+test+" beside it")
+			held.over(t, "untested", "cmd/sluice/broker/api/"+name, 1, "has no "+test+" beside it")
 		}
 	}
 }

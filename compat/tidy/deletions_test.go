@@ -23,12 +23,12 @@ var inMemory = []string{"heap", "recent", "list", "state", "now", "delay", "d"}
 // steps are the functions that carry out a deletion for their caller. They may make raw calls, and a call of one from its
 // own package is a raw call.
 var steps = map[string][]string{
-	"controller/quorum":                              {"DeleteRecords"},
-	"cmd/sluice/internal/features/objects/tiering":   {"delete", "Delete"},
-	"log/internal/wal":                               {"Remove", "prepare", "abandon"},
-	"log/store":                                      {"removeFirst", "cutFilesLocked", "dropFrom", "swap", "placeSnapshot", "discardSegment", "removeRenamed", "unlink"},
-	"replica/engine":                                 {"Delete", "DeleteRecords", "deleteRecords", "MoveLogStart"},
-	"cmd/sluice/internal/features/objects/ownership": {"Delete"},
+	"controller/quorum":                            {"DeleteRecords"},
+	"cmd/sluice/broker/features/objects/tiering":   {"delete", "Delete"},
+	"log/internal/wal":                             {"Remove", "prepare", "abandon"},
+	"log/store":                                    {"removeFirst", "cutFilesLocked", "dropFrom", "swap", "placeSnapshot", "discardSegment", "removeRenamed", "unlink"},
+	"replica/engine":                               {"Delete", "DeleteRecords", "deleteRecords", "MoveLogStart"},
+	"cmd/sluice/broker/features/objects/ownership": {"Delete"},
 }
 
 // outsideGate lists the folders, files and functions that may make raw calls, with the reason.
@@ -46,13 +46,13 @@ var outsideGate = map[string]string{
 	"log/convert/convert.go":                             "the journal and metadata of an interrupted import",
 	"log/internal/wal/checkpoint.go:ensureFile":          "a new file",
 	"controller/quorum/snapshot.go:trimSnapshots":        "images that a newer one replaces",
-	"cmd/sluice/internal/access/audit":                   "a half-written line",
+	"cmd/sluice/broker/access/audit":                     "a half-written line",
 	"cmd/sluice/cli/internal/unclean/bucket.go:download": "an earlier download of the same objects",
-	"cmd/sluice/internal/service":                        "a client",
+	"cmd/sluice/ops":                                     "a client",
 	"cmd/sluice/cli":                                     "a client, and the scratch directories of `dev` and `local`",
 
-	"cmd/sluice/internal/features/objects/objectstore/put.go:probeCRC": "the object that it has just written",
-	"cmd/sluice/internal/features/objects/transit":                     "messages between brokers",
+	"cmd/sluice/broker/features/objects/objectstore/put.go:probeCRC": "the object that it has just written",
+	"cmd/sluice/broker/features/objects/transit":                     "messages between brokers",
 }
 
 // TestDeletionsPassTheGate allows a call that can delete records only inside a function that is given to gate.Gate.Pass.

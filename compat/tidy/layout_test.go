@@ -44,7 +44,7 @@ func TestInternalStaysSmall(t *testing.T) {
 	}
 	for _, s := range sources(t) {
 		if name := strings.TrimSuffix(s.file.Name.Name, "_test"); strings.HasSuffix(name, "tag") {
-			t.Errorf("%s: declare the tag in package ext, and not in a package %s", s.name, name)
+			t.Errorf("%s: declare the tag in package calls, and not in a package %s", s.name, name)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestSharedMechanisms(t *testing.T) {
 			case (name == "CallPeer" || name == "OpenPeerStream") && !within(s.folder, "internal/host"):
 				advice = "call other brokers through host.Method or host.Peers"
 			case name == "Each" && strings.HasSuffix(strings.ToLower(types.ExprString(n.X)), "tags") && !within(s.folder, "internal/ext"):
-				advice = "read tagged fields through package ext"
+				advice = "read tagged fields through package calls"
 			}
 		case *ast.CompositeLit:
 			if len(n.Elts) == 0 && n.Type != nil && types.ExprString(n.Type) == "meta.DeleteTopics" && layer(s.folder) != layer("controller") {

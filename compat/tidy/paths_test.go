@@ -30,9 +30,9 @@ var mayUsePaths = map[string]string{
 	"controller/config/providers.go":        "reads the configuration",
 	"controller/internal/schema/schematest": "files of tests",
 
-	"cmd/sluice/internal/features/objects/objectstore": "reads credentials",
-	"cmd/sluice/internal/features/volumes":             "reports where paths lead",
-	"cmd/sluice/internal/host/mounts":                  "reports where paths lead",
+	"cmd/sluice/broker/features/objects/objectstore": "reads credentials",
+	"cmd/sluice/broker/features/volumes":             "reports where paths lead",
+	"cmd/sluice/broker/host/mounts":                  "reports where paths lead",
 }
 
 // TestStorageUsesItsFileSystem keeps every access to a data directory on the descriptor that vfs.OSFS holds for it.

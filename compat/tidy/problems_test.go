@@ -32,13 +32,13 @@ func TestEveryKindOfProblemIsDocumentedAndTested(t *testing.T) {
 		case strings.Contains(text, "host.Problem") || strings.Contains(text, "Symptom{") || s.name == "controller/share/status.go":
 			declared = append(declared, find(`Kind(?::|(?:, [\w.]+)* =) +"(\w+)"`, s.text)...)
 			fallthrough
-		case s.folder == "cmd/sluice/internal/host" && !strings.HasSuffix(s.name, "kind_table.go"):
+		case s.folder == "cmd/sluice/broker/host" && !strings.HasSuffix(s.name, "kind_table.go"):
 			product = append(product, s.text...)
 		}
 	}
 	for _, kind := range slices.Concat(declared, tested) {
 		if !slices.Contains(documented, kind) && kind != "queues_unknown" { // of group describe
-			t.Errorf("cmd/sluice/internal/host/kind_table.go lacks the kind %s, or make generate has not run", kind)
+			t.Errorf("cmd/sluice/broker/host/kind_table.go lacks the kind %s, or make generate has not run", kind)
 		}
 	}
 	for _, kind := range documented {

@@ -10,7 +10,7 @@ import (
 // backgroundReaders may wait for memory without a deadline. No client waits for them, or their batches are not compressed.
 var backgroundReaders = []string{
 	"kafkaproto/batch/", "log/internal/cleaner/", "log/internal/indexer/", "log/store/dump.go", "controller/coord/", "controller/quorum/log.go",
-	"cmd/sluice/cli/", "cmd/sluice/internal/features/mirror/", "cmd/sluice/internal/features/registry/changelog/", "compat/",
+	"cmd/sluice/cli/", "cmd/sluice/broker/features/mirror/", "cmd/sluice/broker/features/registry/changelog/", "compat/",
 }
 
 // TestClientsWaitWithDeadlineAndOwner finds the calls by name and number of arguments.
@@ -32,7 +32,7 @@ func TestClientsWaitWithDeadlineAndOwner(t *testing.T) {
 			switch name, args := sel.Sel.Name, len(call.Args); {
 			case (name == "Walk" || name == "Each") && args == 2, name == "Reserve" && args == 1 && usesMemory && !isIdent(call.Args[0], "ctx"):
 				t.Errorf("%s:%d: %s waits for memory without a deadline: use WalkFor or ReserveFor", s.name, s.line(n.Pos()), name)
-			case name == "Submit" && args == 2 && s.folder == "cmd/sluice/api":
+			case name == "Submit" && args == 2 && s.folder == "cmd/sluice/broker/api":
 				t.Errorf("%s:%d: Submit does not share the controller between users: use SubmitFor", s.name, s.line(n.Pos()))
 			}
 			return true

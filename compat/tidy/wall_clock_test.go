@@ -8,19 +8,19 @@ import (
 
 // rawTimes are the files of the broker that read its own wall clock in milliseconds, and why a wrong one does no harm.
 var rawTimes = map[string]string{
-	"cmd/sluice/admin/groups.go":                     "a metric",
-	"cmd/sluice/api/broker.go":                       "compared with the time of dispatch.go",
-	"cmd/sluice/api/dispatch.go":                     "never leaves the process",
-	"cmd/sluice/internal/ext/activity/decisions.go":  "shown beside the broker's log",
-	"cmd/sluice/internal/ext/activity/rebalances.go": "shown beside the broker's log",
-	"controller/quorum/describe.go":                  "only shown",
+	"cmd/sluice/web/admin/groups.go":          "a metric",
+	"cmd/sluice/broker/api/broker.go":         "compared with the time of dispatch.go",
+	"cmd/sluice/broker/api/dispatch.go":       "never leaves the process",
+	"cmd/sluice/calls/activity/decisions.go":  "shown beside the broker's log",
+	"cmd/sluice/calls/activity/rebalances.go": "shown beside the broker's log",
+	"controller/quorum/describe.go":           "only shown",
 }
 
 // TestWallClock keeps a broker from storing, or expiring by, a time that it has not compared with the other brokers'.
 func TestWallClock(t *testing.T) {
 	used := map[string]bool{}
 	for _, s := range sources(t) {
-		isClient := strings.HasPrefix(s.folder, "cmd/sluice/cli") || strings.HasPrefix(s.folder, "cmd/sluice/internal/service")
+		isClient := strings.HasPrefix(s.folder, "cmd/sluice/cli") || strings.HasPrefix(s.folder, "cmd/sluice/ops")
 		if s.test || isClient || s.folder == "kafkaproto/clock" || layer(s.folder) >= layer("compat") {
 			continue
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"

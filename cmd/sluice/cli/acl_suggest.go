@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/grants"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/grants"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/manifest"
 )
 
 func (e *env) aclSuggestCommand() *cobra.Command {

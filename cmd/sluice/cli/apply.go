@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/manifest"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/load"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/load"
 )
 
 const (

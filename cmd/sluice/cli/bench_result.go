@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/load"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/load"
 )
 
 // benchStall is the least age of an outstanding record that causes a warning. Most runs end with some younger ones.

@@ -11,11 +11,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/volumes"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kube"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/timerslack"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/node"

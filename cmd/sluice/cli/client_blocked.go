@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 )
 
 const (
@@ -43,7 +43,7 @@ func askWhyBlocked(conn io.ReadWriter) string {
 	req.Version = 3
 	req.ClientSoftwareName = "sluice"
 	req.ClientSoftwareVersion = softwareVersion(version())
-	ext.WhyBlocked.Ask(&req.UnknownTags)
+	calls.WhyBlocked.Ask(&req.UnknownTags)
 	if _, err := conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)); err != nil {
 		return ""
 	}
@@ -53,6 +53,6 @@ func askWhyBlocked(conn io.ReadWriter) string {
 	if len(frame) < responseHeaderBytes || resp.ReadFrom(frame[responseHeaderBytes:]) != nil {
 		return ""
 	}
-	reason, _ := ext.WhyBlocked.Get(&resp.UnknownTags) // It is empty without the tag.
+	reason, _ := calls.WhyBlocked.Get(&resp.UnknownTags) // It is empty without the tag.
 	return string(reason)
 }

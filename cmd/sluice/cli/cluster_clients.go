@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 )
 
 func (e *env) clusterClientsCommand() *cobra.Command {

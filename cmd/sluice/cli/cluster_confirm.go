@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

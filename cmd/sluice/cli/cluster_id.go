@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/worker"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 )
 
 // clusterIDTimeout is short, because the id only improves a message.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 )
 
 func (e *env) clusterLatencyCommand() *cobra.Command {
@@ -46,13 +46,13 @@ The command fails if a listed broker does not report, after it has shown the oth
 	return cmd
 }
 
-func (e *env) showLatency(ctx context.Context, c *service.Client, form string) error {
+func (e *env) showLatency(ctx context.Context, c *ops.Client, form string) error {
 	listed, err := c.Admin.ListBrokers(ctx)
 	if err != nil {
 		return err
 	}
 
-	ctx, cancel := service.Optional(ctx) // A broker that hangs must not hide the others.
+	ctx, cancel := ops.Optional(ctx) // A broker that hangs must not hide the others.
 	defer cancel()
 	all, errs := cluster.Latencies(ctx, c, slices.Sorted(slices.Values(listed.NodeIDs())))
 	if len(all) > 0 {

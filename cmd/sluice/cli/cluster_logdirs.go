@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/logdirs"
 )
 
 func (e *env) clusterLogDirsCommand() *cobra.Command {

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/reassign"
 )
 
 func (e *env) clusterRebalanceCommand() *cobra.Command {
@@ -90,7 +90,7 @@ func (e *env) settle(ctx context.Context, c *client, moves []moveRow, brokers ..
 			return ctx.Err()
 		}
 		// kadm sends no request for an empty set of topics.
-		under, err := service.Get(ctx, c.service(), func(c *service.Client) (int, error) {
+		under, err := ops.Get(ctx, c.service(), func(c *ops.Client) (int, error) {
 			resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, c.Client)
 			if err != nil {
 				return 0, err

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 )
 
 // noticeWithin is how long a broker may take to notice that a controller has stopped. It limits only repetitions, so a
@@ -41,7 +41,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 				}
 				req := kmsg.NewPtrUnregisterBrokerRequest()
 				req.BrokerID = id
-				ext.IfEmpty.Ask(&req.UnknownTags)
+				calls.IfEmpty.Ask(&req.UnknownTags)
 				resp, err := req.RequestWith(ctx, by)
 				if err != nil {
 					return err
@@ -57,7 +57,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 					return err
 				}
 				unsettled := e.timed(e.awaitVoters) // The wait for the broker's fencing may have taken most of ctx.
-				if ext.IfEmpty.Has(&resp.UnknownTags) {
+				if calls.IfEmpty.Has(&resp.UnknownTags) {
 					e.say("broker %d is removed; its data directory is no longer needed", id)
 				} else {
 					e.say("broker %d is removed; this cluster does not check for replicas of topics that you may not describe, "+

@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
@@ -64,7 +64,7 @@ If a part is missing, the command writes the rest, lists the gaps in missing.txt
 }
 
 // collectReport asks each broker directly, so that it works without a quorum, and a dedicated controller through a broker.
-func collectReport(ctx context.Context, c *client, timeout time.Duration) (all ext.NodeReport, err error) {
+func collectReport(ctx context.Context, c *client, timeout time.Duration) (all calls.NodeReport, err error) {
 	inspecting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	v, err := cluster.Inspect(inspecting, c.service())
@@ -96,7 +96,7 @@ func collectReport(ctx context.Context, c *client, timeout time.Duration) (all e
 		addresses[controller.ID] = relay
 	}
 	ids := slices.Sorted(maps.Keys(addresses))
-	parts, errs := make([]ext.NodeReport, len(ids)), make([]error, len(ids))
+	parts, errs := make([]calls.NodeReport, len(ids)), make([]error, len(ids))
 	task.Parallel(ctx, len(ids), func(i int) { parts[i], errs[i] = nodeReport(ctx, c, addresses[ids[i]], ids[i]) })
 	if len(errs) > 0 && !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, kerr.ClusterAuthorizationFailed) }) {
 		return all, errs[0]
@@ -118,7 +118,7 @@ func collectReport(ctx context.Context, c *client, timeout time.Duration) (all e
 	return all, nil
 }
 
-func nodeReport(ctx context.Context, c *client, address string, node int32) (none ext.NodeReport, err error) {
+func nodeReport(ctx context.Context, c *client, address string, node int32) (none calls.NodeReport, err error) {
 	if address == "" {
 		return none, errors.New("no address is known")
 	}
@@ -128,7 +128,7 @@ func nodeReport(ctx context.Context, c *client, address string, node int32) (non
 	}
 	defer direct.Close()
 	req := kmsg.NewPtrDescribeClusterRequest()
-	ext.Report.PutQuery(&req.UnknownTags, node)
+	calls.Report.PutQuery(&req.UnknownTags, node)
 	resp, err := req.RequestWith(ctx, direct.SeedBrokers()[0])
 	if err != nil {
 		return none, err
@@ -136,10 +136,10 @@ func nodeReport(ctx context.Context, c *client, address string, node int32) (non
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return none, kafkaf("write a report", err, *cmp.Or(resp.ErrorMessage, new("")))
 	}
-	if !ext.Report.Has(&resp.UnknownTags) {
+	if !calls.Report.Has(&resp.UnknownTags) {
 		return none, fmt.Errorf("the broker at %s writes no reports; only Sluice does", address)
 	}
-	return ext.Report.Get(&resp.UnknownTags)
+	return calls.Report.Get(&resp.UnknownTags)
 }
 
 func indented[T any](value T) []byte {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 	"github.com/sluicelog/sluice/kafkaproto/units"

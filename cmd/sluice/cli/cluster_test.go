@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 )
 
 // TestClusterMoves is what is moved by hand. At its end a broker has lost its disk, and comes back with its old

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -107,13 +107,13 @@ func readFeatureStatus(ctx context.Context, c *client) (feature.Status, *kgo.Bro
 		broker := c.Broker(int(id))
 		req := kmsg.NewPtrUpdateFeaturesRequest()
 		req.ValidateOnly = true
-		ext.FeatureStatus.Ask(&req.UnknownTags)
+		calls.FeatureStatus.Ask(&req.UnknownTags)
 		resp, err := sendUpdateFeatures(ctx, broker, req, "read the feature levels")
 		if err != nil {
 			firstErr = cmp.Or(firstErr, err)
 			continue
 		}
-		if status, err = ext.FeatureStatus.Get(&resp.UnknownTags); err != nil && !errors.Is(err, ext.ErrAbsent) {
+		if status, err = calls.FeatureStatus.Get(&resp.UnknownTags); err != nil && !errors.Is(err, calls.ErrAbsent) {
 			return status, nil, fmt.Errorf("read the feature levels from broker %d: %w", id, err)
 		}
 		if status.Finalized > 0 {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 )
 
 // completionBound is how long a shell may be kept waiting for names, in addition to the round trips.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 )
 
 type settingRow = settings.Setting

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
@@ -51,7 +51,7 @@ func (r *reader) groupPositions(e *env, c *client) (groupadmin.Positions, error)
 }
 
 // exhausted asks the leader whether a partition has no record left in its range.
-func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error) {
+func (r *reader) exhausted(e *env, c *client, k ops.Partition) (bool, error) {
 	s, own := r.open[k], r.group == nil || r.group.has(k)
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
@@ -95,7 +95,7 @@ func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error)
 
 // onlyUncommittedLeft reports whether the rest of a range, which an open transaction holds back, had no committed record when
 // the command started. A producer such as Flink always has a transaction open, so its own records are not worth a wait.
-func (r *reader) onlyUncommittedLeft(ctx context.Context, e *env, c *client, k service.Partition, from int64) (bool, error) {
+func (r *reader) onlyUncommittedLeft(ctx context.Context, e *env, c *client, k ops.Partition, from int64) (bool, error) {
 	if r.held == nil || r.held.Partition != k || r.held.From != from {
 		r.held = &browse.HeldRange{Partition: k, From: from, To: r.open[k].To, End: r.open[k].End}
 	}
@@ -115,7 +115,7 @@ func (r *reader) onlyUncommittedLeft(ctx context.Context, e *env, c *client, k s
 }
 
 // awaitTransaction fails once an open transaction has held back the range for the timeout.
-func (r *reader) awaitTransaction(e *env, k service.Partition) error {
+func (r *reader) awaitTransaction(e *env, k ops.Partition) error {
 	if r.heldSince.IsZero() {
 		r.heldSince = time.Now()
 	}
@@ -139,7 +139,7 @@ func (r *reader) sayOnce(format string, args ...any) {
 	}
 }
 
-func (r *reader) emptyAt(e *env, c *client, k service.Partition, offset int64) bool {
+func (r *reader) emptyAt(e *env, c *client, k ops.Partition, offset int64) bool {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
 	return browse.EmptyAt(ctx, c.service(), k, offset)
@@ -158,7 +158,7 @@ func mayEndInAGap(e *env, c *client) bool {
 // assignment is the partitions of a group member. Lost partitions count until the member has rejoined.
 type assignment struct {
 	mu         sync.Mutex
-	partitions map[service.Partition]bool
+	partitions map[ops.Partition]bool
 	lost       bool
 }
 
@@ -181,16 +181,16 @@ func (a *assignment) set(topics map[string][]int32, assigned bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.partitions == nil || a.lost && assigned {
-		a.partitions, a.lost = make(map[service.Partition]bool), false
+		a.partitions, a.lost = make(map[ops.Partition]bool), false
 	}
 	for topic, numbers := range topics {
 		for _, n := range numbers {
-			a.partitions[service.Partition{Topic: topic, Number: n}] = assigned
+			a.partitions[ops.Partition{Topic: topic, Number: n}] = assigned
 		}
 	}
 }
 
-func (a *assignment) has(p service.Partition) bool {
+func (a *assignment) has(p ops.Partition) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.partitions[p]

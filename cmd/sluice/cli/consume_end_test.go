@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 )
 
 // Another member keeps the only partition that has records. The command gets no partition, or an idle one.
@@ -89,12 +89,12 @@ func TestSilentLeaderIsNoGap(t *testing.T) {
 		f := start(t)
 		f.ok("", "topic", "create", "orders")
 		f.ok("1\n", "produce", "orders")
-		c, err := service.Open(kafkaDialer(), kgo.SeedBrokers(f.addr))
+		c, err := ops.Open(kafkaDialer(), kgo.SeedBrokers(f.addr))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		p := service.Partition{Topic: "orders"}
+		p := ops.Partition{Topic: "orders"}
 		if browse.EmptyAt(t.Context(), c, p, 0) || browse.EmptyAt(t.Context(), c, p, 1) {
 			t.Error("a record or the end of the log counts as a gap")
 		}

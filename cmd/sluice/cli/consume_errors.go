@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 )
 
 // rejoinWindow exceeds the client's longest backoff. Errors that are further apart belong to different outages.
@@ -37,7 +37,7 @@ type pollFailures struct {
 	// follows is set if the consumer has no end. It then outlasts a failure of a partition's storage.
 	follows    bool
 	say        func(format string, args ...any)
-	unreadable map[service.Partition]outage
+	unreadable map[ops.Partition]outage
 }
 
 // outage is the time during which a partition has returned KAFKA_STORAGE_ERROR and no record.
@@ -49,15 +49,15 @@ func (e *env) newPollFailures(o *consumeFlags) pollFailures {
 
 // checkStorage reports the start of a partition's outage, and fails once that has lasted for the timeout.
 func (f *pollFailures) checkStorage(failure kgo.FetchError) error {
-	p, now := service.Partition{Topic: failure.Topic, Number: failure.Partition}, time.Now()
-	err := kafkaf(fmt.Sprintf("read %s/%d", p.Topic, p.Number), failure.Err, service.Unreadable(failure.Err))
+	p, now := ops.Partition{Topic: failure.Topic, Number: failure.Partition}, time.Now()
+	err := kafkaf(fmt.Sprintf("read %s/%d", p.Topic, p.Number), failure.Err, ops.Unreadable(failure.Err))
 	o := f.unreadable[p]
 	if now.Sub(o.last) > storageWindow {
 		o.first = now
 		f.say("%v; retrying", err)
 	}
 	if f.unreadable == nil {
-		f.unreadable = make(map[service.Partition]outage)
+		f.unreadable = make(map[ops.Partition]outage)
 	}
 	if f.unreadable[p] = (outage{o.first, now}); f.follows || now.Sub(o.first) < f.timeout {
 		return nil
@@ -71,7 +71,7 @@ func (f *pollFailures) check(got kgo.Fetches) error {
 	}
 	got.EachPartition(func(t kgo.FetchTopicPartition) {
 		if len(t.Records) > 0 {
-			delete(f.unreadable, service.Partition{Topic: t.Topic, Number: t.Partition})
+			delete(f.unreadable, ops.Partition{Topic: t.Topic, Number: t.Partition})
 		}
 	})
 	pause := false
@@ -96,7 +96,7 @@ func (f *pollFailures) check(got kgo.Fetches) error {
 		f.last = now
 		rejoins := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration)
 		if !rejoins && !retry.Retriable(err) || now.Sub(f.first) >= f.timeout {
-			return kafkaf("read "+cmp.Or(failure.Topic, "as a group member"), groupadmin.ExplainDenial(err, "Read", f.group), service.Unreadable(err))
+			return kafkaf("read "+cmp.Or(failure.Topic, "as a group member"), groupadmin.ExplainDenial(err, "Read", f.group), ops.Unreadable(err))
 		}
 	}
 	if pause {

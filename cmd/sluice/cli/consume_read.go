@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 )
 
 // idleEnd is how long a bounded read waits before it checks for an end that no record marks: compaction may have taken
@@ -151,7 +151,7 @@ func commitStart(spans offsets.Spans) kgo.Opt {
 		for _, t := range resp.Groups[0].Topics { // The client has checked that the response has its group.
 			starts[t.Topic] = map[int32]kgo.EpochOffset{}
 			for _, p := range t.Partitions {
-				span, known := spans[service.Partition{Topic: t.Topic, Number: p.Partition}]
+				span, known := spans[ops.Partition{Topic: t.Topic, Number: p.Partition}]
 				if known && p.ErrorCode == 0 && p.Offset < 0 {
 					starts[t.Topic][p.Partition] = kgo.EpochOffset{Epoch: -1, Offset: span.From}
 				}
@@ -264,7 +264,7 @@ func (r *reader) flush(c *client, p *printer) error {
 
 // one prints a record if it is in the range, and closes the partition at the range's end.
 func (r *reader) one(c *client, p *printer, fp *kgo.FetchPartition, rec *kgo.Record) error {
-	k := service.Partition{Topic: rec.Topic, Number: rec.Partition}
+	k := ops.Partition{Topic: rec.Topic, Number: rec.Partition}
 	span, open := r.open[k]
 	if r.bounded && (!open || rec.Offset >= span.To) {
 		r.close(c, k)
@@ -290,7 +290,7 @@ func (r *reader) one(c *client, p *printer, fp *kgo.FetchPartition, rec *kgo.Rec
 	return nil
 }
 
-func (r *reader) close(c *client, k service.Partition) {
+func (r *reader) close(c *client, k ops.Partition) {
 	delete(r.open, k)
 	c.PauseFetchPartitions(map[string][]int32{k.Topic: {k.Number}})
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 )
 
 func TestConsume(t *testing.T) {

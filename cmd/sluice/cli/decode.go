@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/worker"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/log/selector"
 )
@@ -123,11 +123,11 @@ func (d *recordDecoder) decode(r *kgo.Record) error {
 			*part.Of(r) = text
 		case d.forJobs && (registryDown(err) || d.e.ctx.Err() != nil):
 			return err
-		case d.strict && part == schemas.Value && (service.KindOf(err) != service.NotFound || !d.automatic):
+		case d.strict && part == schemas.Value && (ops.KindOf(err) != ops.NotFound || !d.automatic):
 			return fmt.Errorf("%w; --keep-undecodable passes such values unchanged", err)
 		case !d.keep && part == schemas.Value && in.Header == nil && decode.SchemaID(in.Data) != 0:
 			return failf(exitFailed, "%s/%d@%d: %v; --keep-undecodable prints such values unchanged", r.Topic, r.Partition, r.Offset, err)
-		case !d.warned && (!d.automatic || service.KindOf(err) != service.NotFound) && d.e.ctx.Err() == nil:
+		case !d.warned && (!d.automatic || ops.KindOf(err) != ops.NotFound) && d.e.ctx.Err() == nil:
 			d.warned = true
 			d.e.say("undecodable keys or values are printed unchanged, first at %s/%d@%d: %v", r.Topic, r.Partition, r.Offset, err)
 		}
@@ -205,7 +205,7 @@ func (d *recordDecoder) before(handle worker.Handler, keep bool) worker.Handler 
 			case err == nil:
 				j.Record = &decoded
 				return handle(ctx, j)
-			case service.KindOf(err) == service.Denied:
+			case ops.KindOf(err) == ops.Denied:
 				return worker.Release, worker.FatalError{Err: fmt.Errorf("job %s: %w", j, err)}
 			case !registryDown(err) || ctx.Err() != nil || d.e.ctx.Err() != nil:
 				return worker.Release, err
@@ -219,5 +219,5 @@ func (d *recordDecoder) before(handle worker.Handler, keep bool) worker.Handler 
 
 // registryDown includes a connection that ends during a request.
 func registryDown(err error) bool {
-	return service.KindOf(err) == service.Unavailable || codeOf(err) == exitUnreachable || errors.As(err, new(*url.Error))
+	return ops.KindOf(err) == ops.Unavailable || codeOf(err) == exitUnreachable || errors.As(err, new(*url.Error))
 }

@@ -5,9 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

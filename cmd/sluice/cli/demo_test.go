@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/demo"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
 	"github.com/sluicelog/sluice/kafkaproto/isolate"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manual"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/manual"
 )
 
 func (e *env) docsCommand() *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
 )
 
 // The exit codes.
@@ -68,9 +68,9 @@ func (e *env) exit(err error) int {
 	return codeOf(err)
 }
 
-var exitCodes = map[service.Kind]int{
-	service.Failed: exitFailed, service.Invalid: exitUsage, service.NotFound: exitNotFound,
-	service.Conflict: exitConflict, service.Denied: exitDenied, service.Unavailable: exitUnreachable,
+var exitCodes = map[ops.Kind]int{
+	ops.Failed: exitFailed, ops.Invalid: exitUsage, ops.NotFound: exitNotFound,
+	ops.Conflict: exitConflict, ops.Denied: exitDenied, ops.Unavailable: exitUnreachable,
 }
 
 // codeOf finds the exit code of an error: its own, or the one that its cause means.
@@ -78,10 +78,10 @@ func codeOf(err error) int {
 	if x, ok := errors.AsType[*exitError](err); ok {
 		return x.code
 	}
-	return exitCodes[service.KindOf(err)]
+	return exitCodes[ops.KindOf(err)]
 }
 
-func kafkaf(subject string, err error, said string) error { return service.Explain(subject, err, said) }
+func kafkaf(subject string, err error, said string) error { return ops.Explain(subject, err, said) }
 
 // parsing is what Go's number parser says of itself.
 var parsing = regexp.MustCompile(`strconv\.\w+: parsing "[^"]*": `)

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 )
 
 func (e *env) groupCommand() *cobra.Command {

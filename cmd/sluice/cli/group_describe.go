@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
 )
 
 func (e *env) groupRemoveMembersCommand() *cobra.Command {

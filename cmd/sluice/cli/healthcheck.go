@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 )
 
 // healthBound is how long a healthy broker may take to answer, unless --timeout says otherwise.
@@ -74,7 +74,7 @@ func (e *env) checkController(ctx context.Context, c *client, ready bool) error 
 
 func (e *env) checkBroker(ctx context.Context, c *client, ready bool) error {
 	var m kadm.Metadata
-	var self ext.SelfReport
+	var self calls.SelfReport
 	var reported bool
 	var err, selfErr error
 	roundtrip.Together(
@@ -107,7 +107,7 @@ func (e *env) checkBroker(ctx context.Context, c *client, ready bool) error {
 	return nil
 }
 
-func notReady(self ext.SelfReport) error {
+func notReady(self calls.SelfReport) error {
 	return failf(exitFailed, `node %d is not ready (failed checks: %s); see "sluice cluster health", or its /readyz`,
 		self.Node, strings.Join(self.Unready, ", "))
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 

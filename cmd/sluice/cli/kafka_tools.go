@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kafkatools"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -50,7 +50,7 @@ func (h toolHost) ReadProperties(file string) (map[string]string, error) { retur
 
 func (h toolHost) Supports(property string) bool { return supportedProperty(property) }
 
-func (h toolHost) Admin(to kafkatools.Connection, fn func(context.Context, *service.Client) error) error {
+func (h toolHost) Admin(to kafkatools.Connection, fn func(context.Context, *ops.Client) error) error {
 	e := h.e
 	admin := &cobra.Command{Use: "admin", RunE: func(*cobra.Command, []string) error { return e.adminWhenUp(to, fn) }}
 	return h.run(to, []string{admin.Use}, admin)
@@ -85,7 +85,7 @@ func (h toolHost) run(to kafkatools.Connection, args []string, extra ...*cobra.C
 }
 
 // adminWhenUp is admin for a broker that may start later: Kafka's tools wait, and topic jobs rely on that.
-func (e *env) adminWhenUp(to kafkatools.Connection, fn func(context.Context, *service.Client) error) error {
+func (e *env) adminWhenUp(to kafkatools.Connection, fn func(context.Context, *ops.Client) error) error {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
 

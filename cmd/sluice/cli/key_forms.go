@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/keyforms"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/keyforms"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -19,7 +19,7 @@ func (e *env) keyMapper(topic string) (_ *keyforms.Mapper, closeRegistry func())
 	return &keyforms.Mapper{Topic: topic, Registry: open}, closeRegistry
 }
 
-func (e *env) sampleKeys(m *keyforms.Mapper, c *service.Client) {
+func (e *env) sampleKeys(m *keyforms.Mapper, c *ops.Client) {
 	const limit = 10 * time.Second // The search that follows reports an unavailable partition.
 	ctx, cancel := context.WithTimeout(e.ctx, min(e.timeout, limit))
 	defer cancel()

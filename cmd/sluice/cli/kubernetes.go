@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kube"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/reassign"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 

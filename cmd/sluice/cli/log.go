@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 

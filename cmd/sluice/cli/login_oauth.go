@@ -11,7 +11,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 )
 
 // oauthLogin returns a mechanism that gets a current token for each login, so that a consumer outlives its first token.

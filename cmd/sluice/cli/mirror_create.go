@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/reassign"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

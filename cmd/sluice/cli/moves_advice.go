@@ -6,13 +6,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/reassign"
 )
 
 // brokerSettings returns the values of a broker's settings for a note, or none if they cannot be read soon.
 func (c *client) brokerSettings(ctx context.Context, id int32) map[string]string {
-	ctx, cancel := service.Optional(ctx)
+	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 	all, err := c.adm.DescribeBrokerConfigs(ctx, id)
 	if err != nil || len(all) == 0 {

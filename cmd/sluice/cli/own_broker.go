@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host/mounts"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -168,15 +168,15 @@ func (e *env) containerSeeds(props properties) []string {
 }
 
 // askSelf asks the bootstrap server that accepted the first connection about itself. Apache Kafka reports nothing.
-func (c *client) askSelf(ctx context.Context) (self ext.SelfReport, reported bool, err error) {
+func (c *client) askSelf(ctx context.Context) (self calls.SelfReport, reported bool, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	ext.Self.Ask(&req.UnknownTags)
+	calls.Self.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, c.SeedBrokers()[c.reached])
-	if err != nil || !ext.Self.Has(&resp.UnknownTags) {
+	if err != nil || !calls.Self.Has(&resp.UnknownTags) {
 		return self, false, err
 	}
 
-	self, err = ext.Self.Get(&resp.UnknownTags)
+	self, err = calls.Self.Get(&resp.UnknownTags)
 	return self, err == nil, err
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/reassign"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 )
 
 func (e *env) partitionLeaderCommand() *cobra.Command {

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/logdirs"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/reassign"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 )
 
 func (e *env) partitionMoveCommand() *cobra.Command {

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 

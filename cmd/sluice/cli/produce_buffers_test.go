@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
 )
 
 func TestReadAheadIsBoundedInBytes(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
 )
 
 // recordOutcome is what has become of a record of a round.

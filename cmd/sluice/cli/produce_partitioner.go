@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/erasure"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/erasure"
 )
 
 // keySample is how many records show which partitioner has filled a topic.
@@ -73,7 +73,7 @@ func (p partitioner) misplaced(keyed []browse.Record, partitions int) (n int) {
 // checkPartitioner samples a compacted topic, in which a record replaces only those of its own partition.
 // It rejects the default partitioner if another one has filled the topic.
 func (e *env) checkPartitioner(c *client, topic string, partitions int, o *produceFlags) error {
-	ctx, cancel := service.Optional(e.ctx)
+	ctx, cancel := ops.Optional(e.ctx)
 	defer cancel()
 	policy, err := erasure.Topic{Client: c.service(), Name: topic, Patience: lookBound}.Policy(ctx)
 	if err != nil || !policy.Compacted {

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 )
 
 // encodeFlags select the schemas with which produce encodes JSON.

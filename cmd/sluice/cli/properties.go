@@ -6,8 +6,8 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 )
 
 // properties is a client.properties file (--command-config), with the keys of Kafka's Java client or of librdkafka.

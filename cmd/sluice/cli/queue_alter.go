@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/reassign"
 )
 
 func (e *env) queueAlterCommand() *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/queues"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/queues"
 )
 
 // interceptedConn calls intercept before it writes a request with a key, and drops the request on false.
@@ -30,8 +30,8 @@ func (c interceptedConn) Write(request []byte) (int, error) {
 	return c.Conn.Write(request)
 }
 
-func (f *fixture) intercepting(key kmsg.Key, intercept func() bool) *service.Client {
-	c, err := service.Open(kgo.SeedBrokers(f.addr), kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
+func (f *fixture) intercepting(key kmsg.Key, intercept func() bool) *ops.Client {
+	c, err := ops.Open(kgo.SeedBrokers(f.addr), kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
 		conn, err := dialTCP(ctx, network, host)
 		return interceptedConn{conn, key, intercept}, err
 	}))

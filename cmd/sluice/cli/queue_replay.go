@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/queues"
 )
 
 func (e *env) queueReplayCommand() *cobra.Command {

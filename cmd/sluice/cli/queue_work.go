@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/worker"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -187,7 +187,7 @@ func (o *workFlags) readLimits(ctx context.Context, c *client) error {
 			o.DeadLetters = s.MaybeValue()
 		}
 	}
-	if service.KindOf(err) == service.Denied {
+	if ops.KindOf(err) == ops.Denied {
 		return nil
 	}
 	return err
@@ -199,7 +199,7 @@ func (o *workFlags) resolve(ctx context.Context, c *client) error {
 		return err
 	}
 	queues := c.service()
-	queues.Style.Advise = func(_ service.Problem, name string) string {
+	queues.Style.Advise = func(_ ops.Problem, name string) string {
 		return "to create it, run: sluice queue create " + shellArg(name)
 	}
 	topics, err := queues.Topics(ctx, o.Topic)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/quotas"
 	"github.com/sluicelog/sluice/controller/quota"
 )
 

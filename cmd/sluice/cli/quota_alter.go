@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/quotas"
 	"github.com/sluicelog/sluice/controller/quota"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/redrive"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/redrive"
 )
 
 // redriveFlags is what the flags of redrive say.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/recordjson"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/redrive"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/redrive"
 )
 
 // defaultLetters is the length of a list without -n.

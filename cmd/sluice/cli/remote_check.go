@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/objectstore"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/objectstore"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/bucket"
 )

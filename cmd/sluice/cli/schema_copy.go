@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 )
 
 func (e *env) schemaCopyCommand() *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 )
 
 // schemaFileFlags describe the schema file of register and check.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/manifest"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 )
 
 // registryFlags select a schema registry. Without a URL it is the cluster's.
@@ -132,7 +132,7 @@ func (e *env) optionalRegistry(open func() (*schemas.Registry, error)) func() (*
 		if err == nil {
 			return r, nil
 		}
-		if service.KindOf(err) != service.NotFound {
+		if ops.KindOf(err) != ops.NotFound {
 			others := slices.DeleteFunc(slices.Clone(manifest.Sections), func(s string) bool { return s == "schemas" })
 			return nil, fmt.Errorf("%w; to export without the schemas, add --only %s", err, strings.Join(others, ","))
 		}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kube"
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

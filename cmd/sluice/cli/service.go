@@ -8,13 +8,13 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 )
 
 // service adapts the client to the operations that the command line shares with the HTTP API and the console.
-func (c *client) service() *service.Client {
-	return &service.Client{Client: c.Client, Admin: c.adm, Options: c.connectOpts, Style: service.Style{
+func (c *client) service() *ops.Client {
+	return &ops.Client{Client: c.Client, Admin: c.adm, Options: c.connectOpts, Style: ops.Style{
 		Location: " on " + strings.Join(c.dialer.seeds, ","), Advise: remedy, Quote: quoteCell, Warn: c.warn,
 	}}
 }
@@ -30,20 +30,20 @@ func (e *env) serialWarnings() func(text string) {
 }
 
 // remedy names the command or flag that solves a problem.
-func remedy(p service.Problem, name string) string {
-	return map[service.Problem]string{
-		service.NoTopic:            "to create it, run: sluice topic create " + shellArg(name),
-		service.NoGroup:            `see "sluice group list"`,
-		service.NotShareGroup:      "omit --share or use another group",
-		service.NoOffsets:          "specify topics with --topic",
-		service.NoSelectedOffsets:  "to list its offsets, run: sluice group offsets " + shellArg(name),
-		service.ShareProgressGroup: "choose another --progress-group",
-		service.NoTransactionalID:  `see "sluice txn list"`,
-		service.NoTransaction:      "to list recent outcomes, run: sluice txn describe " + shellArg(name),
-		service.UserExists:         `change the password with "sluice user password"`,
-		service.LockTooLong:        "to raise the upper bound, run: sluice config set broker group.share.max.record.lock.duration.ms=" + name,
-		service.QueueInUse:         "to delete it anyway, add --force",
-		service.GroupHasMembers:    "a crashed member stays until its session timeout, unless you run: sluice group remove-members --silent " + shellArg(name),
+func remedy(p ops.Problem, name string) string {
+	return map[ops.Problem]string{
+		ops.NoTopic:            "to create it, run: sluice topic create " + shellArg(name),
+		ops.NoGroup:            `see "sluice group list"`,
+		ops.NotShareGroup:      "omit --share or use another group",
+		ops.NoOffsets:          "specify topics with --topic",
+		ops.NoSelectedOffsets:  "to list its offsets, run: sluice group offsets " + shellArg(name),
+		ops.ShareProgressGroup: "choose another --progress-group",
+		ops.NoTransactionalID:  `see "sluice txn list"`,
+		ops.NoTransaction:      "to list recent outcomes, run: sluice txn describe " + shellArg(name),
+		ops.UserExists:         `change the password with "sluice user password"`,
+		ops.LockTooLong:        "to raise the upper bound, run: sluice config set broker group.share.max.record.lock.duration.ms=" + name,
+		ops.QueueInUse:         "to delete it anyway, add --force",
+		ops.GroupHasMembers:    "a crashed member stays until its session timeout, unless you run: sluice group remove-members --silent " + shellArg(name),
 	}[p]
 }
 
@@ -71,7 +71,7 @@ func forNames[T any](e *env, names []string, step func(context.Context, []string
 	defer cancel()
 	var errs []error
 	for _, name := range names {
-		brief, cancel := service.Optional(ctx)
+		brief, cancel := ops.Optional(ctx)
 		if more, err := step(brief, []string{name}); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", quoteText(name), err))
 		} else {

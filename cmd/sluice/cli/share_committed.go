@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/worker"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/browse"
 )
 
 // A member of a share group cannot ask for an isolation level, because that is a setting of the whole group.
@@ -36,7 +36,7 @@ func deliversAborted(group kadm.ResourceConfig) bool {
 // awaitOutcomes waits until the outcome of a record is known, and returns it with those of the following records.
 // If ctx ends first, the result does not include the record.
 func (e *env) awaitOutcomes(ctx context.Context, c *client, rec *kgo.Record, limit int) (browse.Outcomes, error) {
-	partition := service.Partition{Topic: rec.Topic, Number: rec.Partition}
+	partition := ops.Partition{Topic: rec.Topic, Number: rec.Partition}
 	for wait := firstTransactionPause; ; wait = min(2*wait, lastTransactionPause) {
 		var found browse.Outcomes
 		err := e.timed(func(ctx context.Context) (err error) {
@@ -58,9 +58,9 @@ func (r *shareReader) abortedRecords(c *client, got kgo.Fetches) (map[*kgo.Recor
 	defer cancel()
 
 	aborted := map[*kgo.Record]bool{}
-	known := map[service.Partition]browse.Outcomes{}
+	known := map[ops.Partition]browse.Outcomes{}
 	for i, rec := range records {
-		k := service.Partition{Topic: rec.Topic, Number: rec.Partition}
+		k := ops.Partition{Topic: rec.Topic, Number: rec.Partition}
 		if known[k].Decided <= rec.Offset {
 			var err error
 			if known[k], err = r.e.awaitOutcomes(ctx, c, rec, len(records)-i); err != nil {

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host/mounts"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
 )

@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/erasure"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/keyforms"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/erasure"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/keyforms"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -31,7 +31,7 @@ func describeDeletion(ctx context.Context, c *client, r *ask.Record) string {
 	if r.Key == nil {
 		return " without a key, written at " + timeOf(r)
 	}
-	ctx, cancel := service.Optional(ctx)
+	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 	t := erasure.Topic{Client: c.service(), Name: r.Topic, Patience: lookBound}
 	policy, policyErr := t.Policy(ctx)
@@ -149,7 +149,7 @@ func (t *tombstones) warn(e *env, c *client, name string, encoded bool) {
 	if encoded {
 		t.sample()
 	}
-	ctx, cancel := service.Optional(e.ctx)
+	ctx, cancel := ops.Optional(e.ctx)
 	defer cancel()
 	topic := erasure.Topic{Client: c.service(), Name: name, Patience: lookBound}
 	if policy, err := topic.Policy(ctx); err != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/loss"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -106,7 +106,7 @@ func (e *env) topicCreate(o topicCreate, names []string) (err error) {
 
 // isUnlisted reports whether the metadata lacks a topic.
 func isUnlisted(ctx context.Context, c *client, name string) bool {
-	ctx, cancel := service.Optional(ctx)
+	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 	found, err := c.service().Admin.ListTopicsWithInternal(ctx, name)
 	return err == nil && errors.Is(found[name].Err, kerr.UnknownTopicOrPartition)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 func (e *env) topicDeleteCommand() *cobra.Command {

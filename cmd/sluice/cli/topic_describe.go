@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 func (e *env) topicDescribeCommand() *cobra.Command {
@@ -47,13 +47,13 @@ func (e *env) topicDescribeCommand() *cobra.Command {
 	return cmd
 }
 
-func describeTopicPages(ctx context.Context, c *service.Client, names []string, form string) ([]topics.Detail, error) {
+func describeTopicPages(ctx context.Context, c *ops.Client, names []string, form string) ([]topics.Detail, error) {
 	pages, err := topics.Describe(ctx, c, names, topics.Include{Defaults: form == formWide})
 	if err != nil || (form != formTable && form != formWide) {
 		return pages, err
 	}
 
-	ctx, cancel := service.Optional(ctx)
+	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 	_ = topics.AddProtectingQueues(ctx, c, pages) // Only a note depends on it.
 	return pages, nil

@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/erasure"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/keyforms"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/erasure"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/keyforms"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -211,7 +211,7 @@ func (e *env) writeTombstones(ctx context.Context, t *erasure.Check, o *topicEra
 	}
 	if err := e.timed(func(ctx context.Context) error {
 		return records.ProduceAll(ctx, t.Client, all, records.Delivery{})
-	}); service.KindOf(err) == service.Denied {
+	}); ops.KindOf(err) == ops.Denied {
 		return false, fmt.Errorf("tombstones need the Write permission on topic %s: %w", t.Name, err)
 	} else if err != nil {
 		return false, err
@@ -260,7 +260,7 @@ func (e *env) awaitErasure(ctx context.Context, check *erasure.Check, o *topicEr
 // waitsFor reports whether the result of a check is a reason to repeat it.
 func (o *topicErase) waitsFor(remnants []erasure.Remnant, err error) bool {
 	if err != nil {
-		return o.wait && service.KindOf(err) == service.Unavailable
+		return o.wait && ops.KindOf(err) == ops.Unavailable
 	}
 	final := func(r erasure.Remnant) bool { return r.Live || r.NeedsAction || !o.wait && !r.Passing() }
 	return len(remnants) > 0 && !slices.ContainsFunc(remnants, final)

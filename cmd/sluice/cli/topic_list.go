@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 func topicListing() listing[topics.Topic] {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 const regexHelp = "treat each TOPIC as a regular expression for the whole name"
@@ -73,7 +73,7 @@ func (d *topicDiscovery) poll(ctx context.Context, c *client) {
 	if d.pattern == nil || time.Now().Before(d.next) {
 		return
 	}
-	ctx, cancel := service.Optional(ctx)
+	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 	all, _ := topics.List(ctx, c.service(), false) // A failed search is repeated.
 	for _, t := range d.pattern.Select(all) {

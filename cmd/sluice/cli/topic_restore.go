@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
@@ -310,7 +310,7 @@ func secondsText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.
 
 // warnOfPause is for a command that deletes objects although the purges are paused.
 func (e *env) warnOfPause(ctx context.Context, c *client) {
-	ctx, cancel := service.Optional(ctx)
+	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 
 	health, _ := cluster.Health(ctx, c.service())

@@ -7,11 +7,11 @@ import (
 	"io"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
@@ -160,7 +160,7 @@ func (r *restoreRun) warnOfMembers(t *restoredTopic) {
 	if t.Name != t.req.Topic || len(t.Groups) == 0 {
 		return
 	}
-	ctx, cancel := service.Optional(r.e.ctx)
+	ctx, cancel := ops.Optional(r.e.ctx)
 	defer cancel()
 
 	var active []string
@@ -291,7 +291,7 @@ func (r *restoreRun) finish() error {
 
 // mayBeSuspended is false if the operator is known to have ended the suspension of a topic's cleanup.
 func (r *restoreRun) mayBeSuspended(topic string) bool {
-	ctx, cancel := service.Optional(r.e.ctx)
+	ctx, cancel := ops.Optional(r.e.ctx)
 	defer cancel()
 
 	values, _ := settings.Values(ctx, r.c.service(), []settings.Resource{settings.Topic(topic)}, config.CleanupSuspendedKey)
@@ -337,7 +337,7 @@ func (r *restoreRun) isEmpty(topic string) bool {
 
 // ends adds the end offsets of a topic that is known to exist.
 func (r *restoreRun) ends(topic string) (sum int64, exists bool) {
-	ctx, cancel := service.Optional(r.e.ctx)
+	ctx, cancel := ops.Optional(r.e.ctx)
 	defer cancel()
 
 	spans, err := offsets.Resolve(ctx, r.c.service(), offsets.Query{Topics: []string{topic}})

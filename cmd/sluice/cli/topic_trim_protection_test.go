@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 // failingSettingsConn puts an error code into the first DescribeConfigs response for the topic orders.
@@ -53,7 +53,7 @@ func TestTrimNeedsTheSettingsUnlessTheyAreDenied(t *testing.T) {
 				conn, err := dialTCP(ctx, network, host)
 				return failingSettingsConn{Conn: conn, code: failure.Code, responses: &responses}, err
 			}
-			c, err := service.Open(kgo.SeedBrokers(f.addr), kgo.Dialer(dial))
+			c, err := ops.Open(kgo.SeedBrokers(f.addr), kgo.Dialer(dial))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -3,8 +3,8 @@ package cli
 import (
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 // lastUploaded is Kafka's timestamp for the last offset in object storage.
@@ -15,7 +15,7 @@ func (e *env) warnOfUnuploaded(c *client, plan []topics.Trim, tiered []string) {
 	if len(tiered) == 0 {
 		return
 	}
-	ctx, cancel := service.Optional(e.ctx)
+	ctx, cancel := ops.Optional(e.ctx)
 	defer cancel()
 	uploaded, _ := c.adm.ListOffsetsAfterMilli(ctx, lastUploaded, tiered...) // A restore lists the offsets in any case.
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/txns"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/txns"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/uses"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/clients"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/clients"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 func (e *env) clusterUsageCommand() *cobra.Command {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/manifest"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/selector"
 )

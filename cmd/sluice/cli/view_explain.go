@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
 )
 
 func (e *env) viewExplainCommand() *cobra.Command {

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
 )
 
 // lastTried is the range that a filter is tried on, of each partition.

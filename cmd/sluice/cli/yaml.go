@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/manifest"
 )
 
 // Only a word that is no keyword goes without quotes. The library quotes by its own parser's rules, but other parsers

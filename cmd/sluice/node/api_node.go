@@ -4,9 +4,9 @@ import (
 	"context"
 	"net"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -32,7 +32,7 @@ func (h apiNode) Activity(ctx context.Context, q activity.Query) activity.Report
 	return h.n.admin.ClusterActivity(ctx, q)
 }
 
-func (h apiNode) Report(ctx context.Context, node kafkaproto.NodeID) (ext.NodeReport, error) {
+func (h apiNode) Report(ctx context.Context, node kafkaproto.NodeID) (calls.NodeReport, error) {
 	return methodReport.Call(ctx, h.n.parts.Peers, node, struct{}{})
 }
 

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/objectstore"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/objectstore"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 )
 
 // controlGroups returns the directories of the process's control group and of those around it, in version 2 of the

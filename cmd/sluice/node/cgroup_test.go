@@ -5,7 +5,7 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 )
 
 func TestCPUQuota(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 

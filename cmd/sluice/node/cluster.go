@@ -18,8 +18,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/assembly"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/assembly"
+	"github.com/sluicelog/sluice/cmd/sluice/web/delegate"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"

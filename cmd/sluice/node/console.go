@@ -3,8 +3,8 @@ package node
 import (
 	"fmt"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 )

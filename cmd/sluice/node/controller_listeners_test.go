@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 )
 
 // furtherListenersFile is for one node of three. TAKEN has the client listener's port, and NOKEYS has no keystore.

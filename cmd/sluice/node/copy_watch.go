@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -23,7 +23,7 @@ const (
 
 // copyWatch measures the new replicas of the partitions that this broker leads. One goroutine samples, and any may read.
 type copyWatch struct {
-	latest atomic.Pointer[[]ext.Copy]
+	latest atomic.Pointer[[]calls.Copy]
 
 	// The sampling goroutine owns the rest.
 	image     *meta.Image
@@ -49,7 +49,7 @@ type copySample struct {
 type copyHistory []copySample
 
 // rates derives the copied bytes from the written ones and the change of the backlog.
-func (h copyHistory) rates() *ext.CopyRates {
+func (h copyHistory) rates() *calls.CopyRates {
 	first, last := h[0], h[len(h)-1]
 	seconds := (last.at - first.at).Seconds()
 	if seconds <= 0 {
@@ -58,13 +58,13 @@ func (h copyHistory) rates() *ext.CopyRates {
 
 	written := last.written - first.written
 	copied := max(written+first.left-last.left, 0)
-	return &ext.CopyRates{Copied: int64(float64(copied) / seconds), Written: int64(float64(written) / seconds)}
+	return &calls.CopyRates{Copied: int64(float64(copied) / seconds), Written: int64(float64(written) / seconds)}
 }
 
 func (h copyHistory) growth() int64 { return h[len(h)-1].left - h[0].left }
 
 // trend takes whether the broker's other copies make progress. A copy that merely waits for its turn will catch up after them.
-func (h copyHistory) trend(throttle *ext.Throttle, othersAdvance bool) ext.Trend {
+func (h copyHistory) trend(throttle *calls.Throttle, othersAdvance bool) calls.Trend {
 	if len(h) < copySamples || h[0].left == 0 || h[len(h)-1].left < minBacklog {
 		return ""
 	}
@@ -76,9 +76,9 @@ func (h copyHistory) trend(throttle *ext.Throttle, othersAdvance bool) ext.Trend
 	}
 	switch {
 	case outruns(older) && outruns(newer):
-		return ext.BelowWriteRate
+		return calls.BelowWriteRate
 	case older.growth() > 0 && newer.growth() > 0 && !othersAdvance:
-		return ext.Growing
+		return calls.Growing
 	}
 	return ""
 }
@@ -98,13 +98,13 @@ func newReplicas(img *meta.Image) (all []newReplica) {
 	return all
 }
 
-func (w *copyWatch) sample(img *meta.Image, e *engine.Engine, throttle *ext.Throttle, now time.Duration) {
+func (w *copyWatch) sample(img *meta.Image, e *engine.Engine, throttle *calls.Throttle, now time.Duration) {
 	if img != w.image {
 		w.image = img
 		w.adding = newReplicas(img)
 	}
 
-	var copies []ext.Copy
+	var copies []calls.Copy
 	var sampled []copyHistory
 	histories := make(map[newReplica]copyHistory)
 	for _, r := range w.adding {
@@ -124,7 +124,7 @@ func (w *copyWatch) sample(img *meta.Image, e *engine.Engine, throttle *ext.Thro
 		history = append(history[max(len(history)+1-copySamples, 0):], copySample{at: now, left: left, written: written})
 		histories[r] = history
 
-		c := ext.Copy{
+		c := calls.Copy{
 			Topic: p.TP().Topic, Partition: r.partition.Partition, Broker: int32(r.node),
 			BytesLeft: left, TotalBytes: max(p.Size(), left), Rates: history.rates(), Snapshot: f.SnapshotBytes > 0, Restoring: !f.Added,
 			Rebuild: r.rebuild,
@@ -176,21 +176,21 @@ func (w *copyWatch) problems() (all []host.Problem) {
 }
 
 // sendThrottle returns the limit of what a broker sends to new replicas, or nil.
-func sendThrottle(settings *config.Broker, self kafkaproto.NodeID) *ext.Throttle {
+func sendThrottle(settings *config.Broker, self kafkaproto.NodeID) *calls.Throttle {
 	if settings.CatchUpRate < 0 {
 		return nil
 	}
-	return &ext.Throttle{Setting: settings.CatchUpKey, Broker: int32(self), BytesPerSecond: settings.CatchUpRate}
+	return &calls.Throttle{Setting: settings.CatchUpKey, Broker: int32(self), BytesPerSecond: settings.CatchUpRate}
 }
 
 // Copies returns the progress of reassignments and rebuilds as of the last sample.
-func (h apiNode) Copies() ext.CopyReport {
-	report := ext.CopyReport{Broker: int32(h.n.controller.NodeID())}
+func (h apiNode) Copies() calls.CopyReport {
+	report := calls.CopyReport{Broker: int32(h.n.controller.NodeID())}
 	if watch := h.n.progress.Load(); watch != nil {
 		report.Copies = load(&watch.copies.latest)
 	}
 	if rate := h.n.config.Broker().FetchRate; rate >= 0 {
-		report.Receives = &ext.Throttle{Setting: "follower.replication.throttled.rate", Broker: report.Broker, BytesPerSecond: rate}
+		report.Receives = &calls.Throttle{Setting: "follower.replication.throttled.rate", Broker: report.Broker, BytesPerSecond: rate}
 	}
 	for _, b := range h.n.controller.Image().Brokers() {
 		if b.Fenced {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 )
 
 func TestCopyTrend(t *testing.T) {
@@ -16,24 +16,24 @@ func TestCopyTrend(t *testing.T) {
 		}
 		return 0
 	}
-	slow, fast := &ext.Throttle{BytesPerSecond: mb}, &ext.Throttle{BytesPerSecond: 50 * mb}
+	slow, fast := &calls.Throttle{BytesPerSecond: mb}, &calls.Throttle{BytesPerSecond: 50 * mb}
 	for name, c := range map[string]struct {
 		samples       int
 		left, copied  int64
 		written       func(sample int) int64
-		throttle      *ext.Throttle
+		throttle      *calls.Throttle
 		othersAdvance bool
-		want          ext.Trend
+		want          calls.Trend
 	}{
-		"low throttle":       {samples: copySamples, left: mb, copied: mb, written: steady(2 * mb), throttle: slow, want: ext.BelowWriteRate},
-		"slow network":       {samples: copySamples, left: mb, copied: mb, written: steady(2 * mb), throttle: fast, want: ext.Growing},
-		"no throttle":        {samples: copySamples, left: mb, copied: mb, written: steady(2 * mb), want: ext.Growing},
+		"low throttle":       {samples: copySamples, left: mb, copied: mb, written: steady(2 * mb), throttle: slow, want: calls.BelowWriteRate},
+		"slow network":       {samples: copySamples, left: mb, copied: mb, written: steady(2 * mb), throttle: fast, want: calls.Growing},
+		"no throttle":        {samples: copySamples, left: mb, copied: mb, written: steady(2 * mb), want: calls.Growing},
 		"too early":          {samples: copySamples - 1, left: mb, copied: mb, written: steady(2 * mb), throttle: slow},
 		"waits for its turn": {samples: copySamples, left: mb, written: steady(2 * mb), throttle: fast, othersAdvance: true},
 		"gains":              {samples: copySamples, left: 900 * mb, copied: 3 * mb, written: steady(2 * mb), throttle: fast},
 		"one burst":          {samples: copySamples, left: 900 * mb, copied: mb, written: burst, throttle: slow},
-		"paused and idle":    {samples: copySamples, left: 900 * mb, written: steady(0), throttle: &ext.Throttle{}},
-		"small backlog":      {samples: copySamples, left: 100, written: steady(10), throttle: &ext.Throttle{}},
+		"paused and idle":    {samples: copySamples, left: 900 * mb, written: steady(0), throttle: &calls.Throttle{}},
+		"small backlog":      {samples: copySamples, left: 100, written: steady(10), throttle: &calls.Throttle{}},
 	} {
 		h := copyHistory{{left: c.left}}
 		for i := 1; i < c.samples; i++ {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/web/delegate"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 

@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/volumes"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host/mounts"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/server"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host/mounts"
 )
 
 // sharedSpace is the range of RFC 6598, which pod networks and VPNs use like a private one.

@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/hosttest"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host/hosttest"
 )
 
 func TestGoldenPeerMethods(t *testing.T) {

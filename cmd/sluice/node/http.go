@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/sso"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/web/sso"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/units"

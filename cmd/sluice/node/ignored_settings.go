@@ -3,7 +3,7 @@ package node
 import (
 	"sync"
 
-	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/api"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"

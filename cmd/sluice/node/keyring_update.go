@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

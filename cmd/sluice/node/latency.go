@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/replica/transport"
 )

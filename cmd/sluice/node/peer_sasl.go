@@ -3,8 +3,8 @@ package node
 import (
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/replica/transport"
 )

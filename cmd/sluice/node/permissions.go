@@ -1,9 +1,9 @@
 package node
 
 import (
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host/mounts"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 

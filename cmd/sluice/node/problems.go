@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 )
@@ -19,7 +19,7 @@ func (n *Node) problems() []host.Problem {
 	}
 	all := slices.Concat(n.parts.Problems(), n.connectionProblems(), n.diskProblems(), n.metadataProblems(), watch.problems(n.controller.Image()),
 		n.logins.problems(n.controller.NodeID(), n.controller.Image().FeatureLevel()), n.securityProblems(), n.sharedAddresses(),
-		n.broker.FailingRequests(), n.writes.problems(), n.zooKeeperProblems(), ext.ApplyProblems(n.declared.unapplied()))
+		n.broker.FailingRequests(), n.writes.problems(), n.zooKeeperProblems(), calls.ApplyProblems(n.declared.unapplied()))
 	for _, err := range []error{n.groups.Unreadable(), n.broker.Shares.Unreadable(), n.broker.Txns.Unreadable()} {
 		if err != nil {
 			all = append(all, host.Problem{
@@ -57,7 +57,7 @@ func (n *Node) allProblems(current bool) (all []host.Problem) {
 
 func (n *Node) queueProblems() (all []host.Problem) {
 	for _, s := range n.broker.Shares.Stuck() {
-		all = append(all, ext.StuckOf(s).Problem())
+		all = append(all, calls.StuckOf(s).Problem())
 	}
 	return all
 }
@@ -98,7 +98,7 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 	}
 	img := n.controller.Image()
 	if n.broker.Authorizer != nil {
-		all = ext.JobProblems(n.broker.Authorizer.Survey(img, authz.JobQuery{MetadataOnly: true}, nil).Jobs())
+		all = calls.JobProblems(n.broker.Authorizer.Survey(img, authz.JobQuery{MetadataOnly: true}, nil).Jobs())
 	}
 	if img.Restoring() {
 		return append(all, restoreRunning)
@@ -106,7 +106,7 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 	all = append(all, n.leaderRackProblems(img)...)
 	all = append(all, n.defaultProblems(img)...)
 	if img.SettingsUnconfirmed() {
-		all = append(all, ext.Unconfirmed)
+		all = append(all, calls.Unconfirmed)
 	}
 	if topics := closedQueues(img); len(topics) > 0 {
 		all = append(all, host.Problem{
@@ -122,7 +122,7 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 	}
 	if topics := withoutBackup(img); n.bucket.store != nil && len(topics) > 0 {
 		all = append(all, host.Problem{
-			Kind: ext.NoBackup, Text: "a restore would lose the records of topics without a backup", Topics: topics,
+			Kind: calls.NoBackup, Text: "a restore would lose the records of topics without a backup", Topics: topics,
 			Remedy: fmt.Sprintf(`run "sluice topic alter TOPIC -c %s=true"`, config.RemoteEnableKey),
 		})
 	}

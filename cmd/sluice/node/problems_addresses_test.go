@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
-	views "github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	views "github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 )
 
 // replicationProblems returns what this node sees of the other nodes and of the partitions.
@@ -31,7 +31,7 @@ func (n *Node) replicationProblems() []host.Problem {
 				seen.Add("replica_unusable", fmt.Sprintf("broker %d has offline replicas", self), p.String())
 			}
 
-			state := ext.ReplicaStateOf(img, t, i, n.config, n.engine, self)
+			state := calls.ReplicaStateOf(img, t, i, n.config, n.engine, self)
 			if v.Opening { // Its leader has no verdict before the followers respond.
 				state.CaughtUp = v.InSync
 			}

@@ -3,7 +3,7 @@ package node
 import (
 	"fmt"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 )
 
 // zooKeeperProblems reports a single node whose configuration was written for a ZooKeeper cluster. The brokers of such a

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry"
+	"github.com/sluicelog/sluice/cmd/sluice/web/httpserver"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

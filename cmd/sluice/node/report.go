@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -20,8 +20,8 @@ import (
 )
 
 // methodReport asks a node for its part of sluice cluster report.
-var methodReport = host.Method[struct{}, ext.NodeReport]{
-	ID: 0x720, Request: host.Binary[struct{}](), Response: host.JSON[ext.NodeReport](), Timeout: 30 * time.Second, StreamLimit: 32 << 20,
+var methodReport = host.Method[struct{}, calls.NodeReport]{
+	ID: 0x720, Request: host.Binary[struct{}](), Response: host.JSON[calls.NodeReport](), Timeout: 30 * time.Second, StreamLimit: 32 << 20,
 }
 
 const cpuProfileTime = 2 * time.Second
@@ -32,9 +32,9 @@ var urlUser, urlQuery = regexp.MustCompile(`://\S*@`), regexp.MustCompile(`(://[
 // serveReports lets clients ask this node for its report, and for that of a node which they cannot reach.
 func (n *Node) serveReports() {
 	var running sync.Mutex // bounds the memory of reports
-	methodReport.Handle(n.parts.Peers, func(ctx context.Context, _ kafkaproto.NodeID, _ struct{}) (ext.NodeReport, error) {
+	methodReport.Handle(n.parts.Peers, func(ctx context.Context, _ kafkaproto.NodeID, _ struct{}) (calls.NodeReport, error) {
 		if !running.TryLock() {
-			return ext.NodeReport{}, errors.New("the node is writing another report")
+			return calls.NodeReport{}, errors.New("the node is writing another report")
 		}
 		defer running.Unlock()
 		return n.report(ctx), nil
@@ -42,8 +42,8 @@ func (n *Node) serveReports() {
 }
 
 // report collects the files. Profiles are in the Protobuf format, which has call stacks but no arguments or memory contents.
-func (n *Node) report(ctx context.Context) ext.NodeReport {
-	r := ext.NodeReport{Files: map[string][]byte{
+func (n *Node) report(ctx context.Context) calls.NodeReport {
+	r := calls.NodeReport{Files: map[string][]byte{
 		"settings.properties": n.publicSettings(),
 		"version.txt": fmt.Appendf(nil, "sluice %s\n%s %s/%s\n%d CPUs\nfeature level %d\n", n.o.Version, runtime.Version(), runtime.GOOS,
 			runtime.GOARCH, runtime.GOMAXPROCS(0), n.controller.Image().FeatureLevel()),

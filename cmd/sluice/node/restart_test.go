@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 )
 
 func safeToRestart(t *testing.T, n *Node, query string) (int, admin.Restart) {

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"

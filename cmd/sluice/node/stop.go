@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 )
 
 // lastMoment is what a stop may take once its time is over: as long as the disk answers, it ends cleanly.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/volumes"
 	"github.com/sluicelog/sluice/log/store"
 )
 

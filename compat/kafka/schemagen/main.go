@@ -1,4 +1,4 @@
-// Command schemagen generates the request layouts of cmd/sluice/api/internal/schema from the message
+// Command schemagen generates the request layouts of cmd/sluice/broker/api/internal/schema from the message
 // definitions in Apache Kafka's client library. It covers the APIs in api.Supported. The versions that
 // Kafka 4 removed come from the library of Kafka 3.
 //
@@ -22,7 +22,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/api"
 )
 
 type message struct {

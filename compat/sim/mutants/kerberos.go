@@ -32,7 +32,7 @@ var kerberosMutants = []mutant{
 }
 
 func inKerberos(name, file, old, replacement, test string) mutant {
-	const pkg = "cmd/sluice/internal/access/kerberos"
+	const pkg = "cmd/sluice/broker/access/kerberos"
 	return mutant{name: "kerberos: " + name, file: pkg + "/" + file + ".go", old: old, new: replacement, by: direct(pkg, test)}
 }
 

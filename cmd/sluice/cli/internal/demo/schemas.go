@@ -4,8 +4,8 @@ import (
 	"context"
 	"embed"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 )
 
 //go:embed schemas
@@ -35,7 +35,7 @@ func registerSchemas(ctx context.Context, urls []string) (encoders, error) {
 			return nil, err
 		}
 		_, err = registry.Register(ctx, schemas.Value.Subject(s.topic), schemas.Schema{Type: s.format, Text: string(text)}, false)
-		if service.KindOf(err) == service.Conflict {
+		if ops.KindOf(err) == ops.Conflict {
 			return nil, nil
 		}
 		if err != nil {

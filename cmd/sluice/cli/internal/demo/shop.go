@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/units"
@@ -40,7 +40,7 @@ func Settings() map[string]string {
 
 // Shop is a running demo.
 type Shop struct {
-	admin    *service.Client
+	admin    *ops.Client
 	encoders encoders
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
@@ -52,7 +52,7 @@ func Start(ctx context.Context, bootstrap string, registryURLs []string, opts ..
 	if err != nil {
 		return nil, fmt.Errorf("register the schemas: %w", err)
 	}
-	admin, err := service.Open(append(opts, kgo.SeedBrokers(bootstrap), kgo.ClientID("storefront"), kgo.MetadataMinAge(time.Second))...)
+	admin, err := ops.Open(append(opts, kgo.SeedBrokers(bootstrap), kgo.ClientID("storefront"), kgo.MetadataMinAge(time.Second))...)
 	if err != nil {
 		return nil, err
 	}

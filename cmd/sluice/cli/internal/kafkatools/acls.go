@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -46,7 +46,7 @@ func acls(c *call) error {
 		return usagef("--remove needs --force, because this command does not prompt")
 	}
 
-	return c.admin(func(ctx context.Context, cl *service.Client) error {
+	return c.admin(func(ctx context.Context, cl *ops.Client) error {
 		if action == "remove" {
 			_, err := access.DeleteACLs(ctx, cl, bindings)
 			return err
@@ -159,7 +159,7 @@ func (c *call) listACLs(pattern acl.Pattern) error {
 	if len(filter.Resources) > 0 {
 		filter.Pattern = pattern
 	}
-	return c.admin(func(ctx context.Context, cl *service.Client) error {
+	return c.admin(func(ctx context.Context, cl *ops.Client) error {
 		const heading = "Current ACLs for resource `%s`:\n"
 		found, err := access.ACLs(ctx, cl, filter)
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/units"
@@ -34,7 +34,7 @@ func apiVersions(c *call) error {
 	}
 
 	to.Impatient = true
-	return c.Admin(to, func(ctx context.Context, cl *service.Client) error {
+	return c.Admin(to, func(ctx context.Context, cl *ops.Client) error {
 		brokers, err := cl.Admin.ListBrokers(ctx)
 		if err != nil {
 			return err
@@ -55,8 +55,8 @@ func apiVersions(c *call) error {
 	})
 }
 
-func askVersions(ctx context.Context, cl *service.Client, broker int32) ([]kmsg.ApiVersionsResponseApiKey, error) {
-	ctx, cancel := service.Optional(ctx)
+func askVersions(ctx context.Context, cl *ops.Client, broker int32) ([]kmsg.ApiVersionsResponseApiKey, error) {
+	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 
 	req := kmsg.NewPtrApiVersionsRequest()
@@ -89,7 +89,7 @@ func (c *call) printVersions(keys []kmsg.ApiVersionsResponseApiKey) {
 }
 
 func clusterID(c *call) error {
-	return c.admin(func(ctx context.Context, cl *service.Client) error {
+	return c.admin(func(ctx context.Context, cl *ops.Client) error {
 		m, err := cl.Admin.BrokerMetadata(ctx)
 		if err == nil {
 			c.Printf("Cluster ID: %s\n", m.Cluster)
@@ -127,14 +127,14 @@ func metadataQuorum(c *call) error {
 		return err
 	}
 
-	return c.admin(func(ctx context.Context, cl *service.Client) error {
+	return c.admin(func(ctx context.Context, cl *ops.Client) error {
 		m, err := cl.Admin.BrokerMetadata(ctx)
 		if err != nil {
 			return err
 		}
-		state, err := service.Get(ctx, cl, func(cl *service.Client) (quorumState, error) { return describeQuorum(ctx, cl) })
+		state, err := ops.Get(ctx, cl, func(cl *ops.Client) (quorumState, error) { return describeQuorum(ctx, cl) })
 		if err != nil {
-			return service.Explain("describe the controller quorum", err, "")
+			return ops.Explain("describe the controller quorum", err, "")
 		}
 
 		at := slices.IndexFunc(state.CurrentVoters, func(n quorumNode) bool { return n.ReplicaID == state.LeaderID })
@@ -150,7 +150,7 @@ func metadataQuorum(c *call) error {
 	})
 }
 
-func describeQuorum(ctx context.Context, cl *service.Client) (quorumState, error) {
+func describeQuorum(ctx context.Context, cl *ops.Client) (quorumState, error) {
 	_, tp := quorum.MetadataPartition()
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: tp.Partition}}}}

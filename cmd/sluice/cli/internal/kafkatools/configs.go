@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 const configFlags = connectionFlags + ` describe alter all add-config= delete-config=*
@@ -91,7 +91,7 @@ func configs(c *call) error {
 		if err := c.only(action, selectors+" all"); err != nil {
 			return err
 		}
-		return c.admin(func(ctx context.Context, cl *service.Client) error { return c.describeConfigs(ctx, cl, e) })
+		return c.admin(func(ctx context.Context, cl *ops.Client) error { return c.describeConfigs(ctx, cl, e) })
 	}
 
 	added, err := splitSettings(c.get("add-config"))
@@ -145,7 +145,7 @@ func (c *call) alterConfigs(e entity, added map[string]string, deleted []string)
 	for _, key := range deleted {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
 	}
-	err = c.admin(func(ctx context.Context, cl *service.Client) error {
+	err = c.admin(func(ctx context.Context, cl *ops.Client) error {
 		if err := c.alterWithAdvice(ctx, cl, r, changes); err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func (c *call) alterConfigs(e entity, added map[string]string, deleted []string)
 }
 
 // expand returns the entity, or all of its type.
-func (e entity) expand(ctx context.Context, cl *service.Client) (all []entity, err error) {
+func (e entity) expand(ctx context.Context, cl *ops.Client) (all []entity, err error) {
 	if e.name != "" || e.isDefault {
 		return []entity{e}, nil
 	}
@@ -189,7 +189,7 @@ func (e entity) expand(ctx context.Context, cl *service.Client) (all []entity, e
 	return append(all, entity{kind: e.kind, isDefault: true}), err
 }
 
-func (c *call) describeConfigs(ctx context.Context, cl *service.Client, selected entity) error {
+func (c *call) describeConfigs(ctx context.Context, cl *ops.Client, selected entity) error {
 	if selected.kind == "users" {
 		return c.describeUsers(ctx, cl, selected)
 	}
@@ -208,7 +208,7 @@ func (c *call) describeConfigs(ctx context.Context, cl *service.Client, selected
 		switch {
 		case err == nil:
 			c.printSettings(e, found)
-		case e.kind == "topics" && service.KindOf(err) == service.NotFound:
+		case e.kind == "topics" && ops.KindOf(err) == ops.NotFound:
 			c.Printf("The topic '%s' doesn't exist and doesn't have dynamic config.\n", e.name)
 		default:
 			return err

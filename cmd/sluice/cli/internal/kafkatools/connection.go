@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
@@ -111,7 +111,7 @@ func (c *call) adminConnection() (Connection, error) {
 }
 
 // admin waits for a broker, and runs fn.
-func (c *call) admin(fn func(context.Context, *service.Client) error) error {
+func (c *call) admin(fn func(context.Context, *ops.Client) error) error {
 	to, err := c.adminConnection()
 	if err == nil && c.has("timeout") {
 		to.Timeout, err = millis("--timeout", c.get("timeout"))

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 const consumerFlags = connectionFlags + ` topic= include= group= partition= offset= from-beginning max-messages= timeout-ms=
@@ -135,10 +135,10 @@ func (c *call) awaitTopic(job *consumption) (found bool, err error) {
 		to.Timeout = min(to.Timeout, max(job.idle, time.Second))
 	}
 
-	err = c.Admin(to, func(_ context.Context, cl *service.Client) error {
+	err = c.Admin(to, func(_ context.Context, cl *ops.Client) error {
 		for {
 			ctx, cancel := context.WithTimeout(c.ctx, job.to.Timeout)
-			found, err = service.Get(ctx, cl, func(cl *service.Client) (bool, error) { return c.topicExists(ctx, cl) })
+			found, err = ops.Get(ctx, cl, func(cl *ops.Client) (bool, error) { return c.topicExists(ctx, cl) })
 			cancel()
 			if found || err != nil {
 				return err
@@ -159,7 +159,7 @@ func (c *call) awaitTopic(job *consumption) (found bool, err error) {
 	return found, err
 }
 
-func (c *call) topicExists(ctx context.Context, cl *service.Client) (bool, error) {
+func (c *call) topicExists(ctx context.Context, cl *ops.Client) (bool, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	pattern, err := topics.Compile(c.all("include")...)
 	if err != nil {
@@ -179,7 +179,7 @@ func (c *call) topicExists(ctx context.Context, cl *service.Client) (bool, error
 		switch err := kerr.ErrorForCode(t.ErrorCode); {
 		case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.LeaderNotAvailable):
 		case err != nil:
-			return false, service.Explain("topic "+c.get("topic"), err, "")
+			return false, ops.Explain("topic "+c.get("topic"), err, "")
 		case t.Topic != nil && (c.has("topic") || !t.IsInternal):
 			present = append(present, topics.Topic{Name: *t.Topic})
 		}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 )
 
 const groupFlags = connectionFlags + ` list describe delete reset-offsets group=* all-groups offsets timeout=
@@ -26,12 +26,12 @@ func consumerGroups(c *call) error {
 		return err
 	}
 
-	var each func(ctx context.Context, cl *service.Client, group string) error
+	var each func(ctx context.Context, cl *ops.Client, group string) error
 	others := "group all-groups"
 	switch action {
 	case "list":
 		others = ""
-		each = func(_ context.Context, _ *service.Client, group string) error {
+		each = func(_ context.Context, _ *ops.Client, group string) error {
 			c.Printf("%s\n", group)
 			return nil
 		}
@@ -51,7 +51,7 @@ func consumerGroups(c *call) error {
 		return err
 	}
 
-	return c.admin(func(ctx context.Context, cl *service.Client) error {
+	return c.admin(func(ctx context.Context, cl *ops.Client) error {
 		names, err := c.groupNames(ctx, cl)
 		for _, name := range names {
 			err = errors.Join(err, each(ctx, cl, name))
@@ -61,7 +61,7 @@ func consumerGroups(c *call) error {
 }
 
 // groupNames returns the values of --group, or else all consumer groups.
-func (c *call) groupNames(ctx context.Context, cl *service.Client) (names []string, err error) {
+func (c *call) groupNames(ctx context.Context, cl *ops.Client) (names []string, err error) {
 	if c.has("group") {
 		return c.all("group"), nil
 	}
@@ -80,7 +80,7 @@ func (c *call) missingGroup(name string) {
 	c.Printf("\nError: group %s does not exist (GroupIdNotFoundException).\n", name)
 }
 
-func (c *call) describeGroup(ctx context.Context, cl *service.Client, name string) error {
+func (c *call) describeGroup(ctx context.Context, cl *ops.Client, name string) error {
 	g, err := groups.Lookup(ctx, cl, name, false)
 	if err != nil {
 		return err
@@ -143,9 +143,9 @@ func (c *call) printTable(rows [][]string) {
 	}
 }
 
-func (c *call) deleteGroup(ctx context.Context, cl *service.Client, name string) error {
+func (c *call) deleteGroup(ctx context.Context, cl *ops.Client, name string) error {
 	_, err := groups.PlanDelete(ctx, cl, []string{name})
-	if err != nil && service.CodeOf(err) == kerr.GroupIDNotFound {
+	if err != nil && ops.CodeOf(err) == kerr.GroupIDNotFound {
 		c.missingGroup(name)
 		return nil
 	}
@@ -160,13 +160,13 @@ func (c *call) deleteGroup(ctx context.Context, cl *service.Client, name string)
 }
 
 // resetter returns the function that resets the offsets of a group.
-func (c *call) resetter() (func(context.Context, *service.Client, string) error, error) {
+func (c *call) resetter() (func(context.Context, *ops.Client, string) error, error) {
 	seek, err := c.seek()
 	if c.has("execute") && c.has("dry-run") {
 		err = usagef("--execute and --dry-run cannot be combined")
 	}
 
-	return func(ctx context.Context, cl *service.Client, name string) error {
+	return func(ctx context.Context, cl *ops.Client, name string) error {
 		seek.Group = name
 		plan, err := groups.PlanSeek(ctx, cl, seek)
 		if c.has("all-topics") && errors.Is(err, groups.ErrNoOffsets) { // As in Kafka, so that a job can run before the consumers.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
 )
 
 const producerFlags = connectionFlags + ` topic= command-property=* reader-property=* compression-codec=?gzip
@@ -53,7 +53,7 @@ func produce(c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Admin(to, func(context.Context, *service.Client) error { return nil }); err != nil {
+	if err := c.Admin(to, func(context.Context, *ops.Client) error { return nil }); err != nil {
 		return err
 	}
 

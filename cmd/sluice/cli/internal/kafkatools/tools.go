@@ -10,13 +10,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
 )
 
 // Host is the command line that a tool translates to.
 type Host interface {
 	// Admin waits for a broker, and runs fn.
-	Admin(to Connection, fn func(context.Context, *service.Client) error) error
+	Admin(to Connection, fn func(context.Context, *ops.Client) error) error
 	// Command runs a sluice command.
 	Command(to Connection, args []string, records Records) error
 	// Printf writes to standard output, and Sayf a line to standard error. Both quote unprintable arguments.

@@ -12,11 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 const (
@@ -33,7 +33,7 @@ func manageTopics(c *call) error {
 	}
 
 	plan := map[string]struct {
-		run              func(context.Context, *service.Client) error
+		run              func(context.Context, *ops.Client) error
 		required, others string
 	}{
 		"list":     {run: c.listTopics, others: "topic exclude-internal"},
@@ -72,7 +72,7 @@ func (e missingTopicError) Error() string {
 }
 
 // matchingTopics returns the topics that --topic selects. As in Kafka, that is an expression in which a comma means "or".
-func (c *call) matchingTopics(ctx context.Context, cl *service.Client) ([]topics.Topic, error) {
+func (c *call) matchingTopics(ctx context.Context, cl *ops.Client) ([]topics.Topic, error) {
 	var expressions []string
 	for _, text := range c.all("topic") {
 		expressions = append(expressions, strings.Trim(strings.NewReplacer(",", "|", " ", "").Replace(text), `"'`))
@@ -87,7 +87,7 @@ func (c *call) matchingTopics(ctx context.Context, cl *service.Client) ([]topics
 }
 
 // existingTopics is matchingTopics for an action that needs a topic. Only a topic's exact name changes one that the cluster writes.
-func (c *call) existingTopics(ctx context.Context, cl *service.Client, changes bool) (names []string, err error) {
+func (c *call) existingTopics(ctx context.Context, cl *ops.Client, changes bool) (names []string, err error) {
 	found, err := c.matchingTopics(ctx, cl)
 	for _, t := range found {
 		if changes && t.Auxiliary() && t.Name != c.get("topic") {
@@ -103,7 +103,7 @@ func (c *call) existingTopics(ctx context.Context, cl *service.Client, changes b
 	return names, err
 }
 
-func (c *call) listTopics(ctx context.Context, cl *service.Client) error {
+func (c *call) listTopics(ctx context.Context, cl *ops.Client) error {
 	found, err := c.matchingTopics(ctx, cl)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (c *call) listTopics(ctx context.Context, cl *service.Client) error {
 	return nil
 }
 
-func (c *call) createTopic(ctx context.Context, cl *service.Client) error {
+func (c *call) createTopic(ctx context.Context, cl *ops.Client) error {
 	partitions, badPartitions := c.number("partitions", 32, -1)
 	replicas, badReplicas := c.number("replication-factor", 16, -1)
 	config, badConfig := c.pairs("config")
@@ -153,7 +153,7 @@ func (c *call) warnOfNoEffect(r settings.Resource, values map[string]string) {
 	}
 }
 
-func (c *call) addPartitions(ctx context.Context, cl *service.Client) error {
+func (c *call) addPartitions(ctx context.Context, cl *ops.Client) error {
 	total, err := c.number("partitions", 32, 0)
 	if err != nil {
 		return err
@@ -166,7 +166,7 @@ func (c *call) addPartitions(ctx context.Context, cl *service.Client) error {
 	return err
 }
 
-func (c *call) deleteTopics(ctx context.Context, cl *service.Client) error {
+func (c *call) deleteTopics(ctx context.Context, cl *ops.Client) error {
 	names, err := c.existingTopics(ctx, cl, true)
 	if len(names) == 0 {
 		return err
@@ -179,7 +179,7 @@ func (c *call) deleteTopics(ctx context.Context, cl *service.Client) error {
 	return err
 }
 
-func (c *call) describeTopics(ctx context.Context, cl *service.Client) error {
+func (c *call) describeTopics(ctx context.Context, cl *ops.Client) error {
 	names, err := c.existingTopics(ctx, cl, false)
 	if err != nil {
 		return err
@@ -253,7 +253,7 @@ func getOffsets(c *call) error {
 		return usagef("--time %s is not supported, only earliest and latest", c.get("time"))
 	}
 
-	return c.admin(func(ctx context.Context, cl *service.Client) error {
+	return c.admin(func(ctx context.Context, cl *ops.Client) error {
 		names, err := c.existingTopics(ctx, cl, false)
 		if err != nil {
 			return err

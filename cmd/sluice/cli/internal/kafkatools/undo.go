@@ -7,17 +7,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/loss"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 // undoAdvice must be called before records of tiered topics are deleted. Its result says how to get them back, on
 // standard error, which scripts for Kafka's tools do not parse.
-func (c *call) undoAdvice(ctx context.Context, cl *service.Client, tiered []string, mistake objects.Mistake) (say func(deleted []string)) {
+func (c *call) undoAdvice(ctx context.Context, cl *ops.Client, tiered []string, mistake objects.Mistake) (say func(deleted []string)) {
 	began := time.Now()
 	var window objects.UndoWindow
 	if len(tiered) > 0 {
@@ -32,8 +32,8 @@ func (c *call) undoAdvice(ctx context.Context, cl *service.Client, tiered []stri
 }
 
 // deleteWithAdvice deletes topics, and names the restore of the tiered ones.
-func (c *call) deleteWithAdvice(ctx context.Context, cl *service.Client, names []string) map[string]error {
-	look, cancel := service.Optional(ctx)
+func (c *call) deleteWithAdvice(ctx context.Context, cl *ops.Client, names []string) map[string]error {
+	look, cancel := ops.Optional(ctx)
 	defer cancel()
 	details, _ := topics.Describe(look, cl, names, topics.Include{}) // The deletion needs no DescribeConfigs.
 
@@ -51,8 +51,8 @@ func (c *call) deleteWithAdvice(ctx context.Context, cl *service.Client, names [
 }
 
 // alterWithAdvice changes settings, and warns of the records that this deletes.
-func (c *call) alterWithAdvice(ctx context.Context, cl *service.Client, r settings.Resource, changes []kadm.AlterConfig) error {
-	look, cancel := service.Optional(ctx)
+func (c *call) alterWithAdvice(ctx context.Context, cl *ops.Client, r settings.Resource, changes []kadm.AlterConfig) error {
+	look, cancel := ops.Optional(ctx)
 	defer cancel()
 	report, _ := loss.Of(look, cl, r, changes) // The change does not depend on the check.
 

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -56,7 +56,7 @@ func (c *call) alterUser(e entity, added map[string]string, deleted []string) er
 		removed.Credentials = append(removed.Credentials, access.Credential{Mechanism: mechanism})
 	}
 
-	return c.admin(func(ctx context.Context, cl *service.Client) error {
+	return c.admin(func(ctx context.Context, cl *ops.Client) error {
 		for credential, password := range passwords {
 			if err := access.SetCredential(ctx, cl, e.name, credential, password); err != nil {
 				return err
@@ -71,7 +71,7 @@ func (c *call) alterUser(e entity, added map[string]string, deleted []string) er
 	})
 }
 
-func (c *call) describeUsers(ctx context.Context, cl *service.Client, e entity) error {
+func (c *call) describeUsers(ctx context.Context, cl *ops.Client, e entity) error {
 	var names []string
 	if e.name != "" {
 		names = []string{e.name}

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host/mounts"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

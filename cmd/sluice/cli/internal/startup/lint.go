@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/volumes"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/volumes"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/mounts"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host/mounts"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/manifest"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
@@ -79,7 +79,7 @@ func (w *worker) send(ctx context.Context, r *request) response {
 // uncommitted returns what the broker lists in share.DeferTag: nil for a commit in progress, or else its error.
 func (r response) uncommitted() map[commit]error {
 	all := make(map[commit]error)
-	value, _ := ext.Tag[ext.Empty, ext.Text](share.DeferTag).Get(&r.UnknownTags) // without the tag, all is committed
+	value, _ := calls.Tag[calls.Empty, calls.Text](share.DeferTag).Get(&r.UnknownTags) // without the tag, all is committed
 	for b := (kbin.Reader{Src: []byte(value)}); len(b.Src) > 0; {
 		c := commit{b.Int32(), b.Int32()}
 		all[c] = kerr.ErrorForCode(b.Int16())

@@ -1,0 +1,200 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+	records "github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/server"
+)
+
+// connHistory is a connection's part of the client history.
+type connHistory struct {
+	client    uses.Client // what cannot change while the connection lasts
+	delegated bool
+	cache     uses.Cache
+}
+
+func (h *connHistory) open(c *server.Conn) {
+	h.client = uses.Client{Host: c.RemoteIP().Unmap().WithZone(""), Cleartext: !c.Listener().UsesTLS()}
+	if d, ok := c.NetConn().(delegatedConn); ok {
+		h.client = d.Client()
+		h.delegated = true
+	}
+	h.client.Listener = c.Listener().Name
+}
+
+// note adds an access to the client history.
+func (r *Request) note(what uses.Access, bytes int) {
+	if r.broker.Uses == nil || r.owner != nil {
+		return
+	}
+	info := r.Info()
+	h := &info.history
+	if h.delegated && r.ClientID == uses.InternalClientID {
+		return
+	}
+
+	who := h.client
+	who.Principal = r.broker.Controller.Image().Effective(info.principal())
+	who.ClientID = r.ClientID
+	if !h.delegated {
+		who.Software = unnull(info.activity.software.Load())
+		who.Version = unnull(info.activity.softwareVersion.Load())
+	}
+	r.broker.Uses.Note(&h.cache, &who, what, int64(bytes))
+}
+
+// observe runs the rule of a request on a broker that enforces none, so that the history has what an authorizer would be
+// asked. The rule cannot affect the request: its result is dropped, withhold removes nothing, and the amendments see the
+// response after it is encoded.
+func (r *Request) observe() {
+	if r.broker.Uses == nil || r.isProduce() || r.Key == int16(kmsg.Fetch) {
+		return
+	}
+	r.notePresence()
+	if rule := accessRules[kmsg.Key(r.Key)]; rule != nil {
+		r.observing = true
+		rule(r)
+		r.observing = false
+		r.hooks.observers = takeAll(&r.hooks.amendments)
+	}
+}
+
+// notePresence records a client whose request may need no permission, because it still depends on its listener.
+func (r *Request) notePresence() {
+	switch kmsg.Key(r.Key) {
+	case kmsg.Metadata, kmsg.DescribeCluster, kmsg.DescribeTopicPartitions, kmsg.ListGroups, kmsg.ListTransactions:
+		r.note(uses.Access{}, 0)
+	default:
+	}
+}
+
+// carriesRecords reports whether the handler of a request authorizes its topics with authorizedTopic.
+func (r *Request) carriesRecords() bool {
+	key := kmsg.Key(r.Key)
+	return key == kmsg.Produce || key == kmsg.Fetch || key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge
+}
+
+func (r *Request) noteRecords(op acl.Operation, t *Topic, bytes int) {
+	r.note(uses.Access{Operation: op, Resource: acl.Topic(t.Name), TopicID: t.ID}, bytes)
+}
+
+// noteInstead records the narrow permission for a request that an operation on the cluster has allowed.
+func (r *Request) noteInstead(onCluster, op acl.Operation, resource acl.Resource) {
+	r.note(uses.Access{Operation: op, Resource: resource, OrCluster: onCluster}, 0)
+}
+
+func (r *Request) noteDeletions(req *kmsg.DeleteTopicsRequest) {
+	for _, name := range req.TopicNames {
+		r.noteInstead(acl.Delete, acl.Delete, acl.Topic(name))
+	}
+	for _, t := range req.Topics {
+		if known := r.broker.Controller.Image().TopicByID(t.TopicID); known != nil {
+			r.noteInstead(acl.Delete, acl.Delete, acl.Topic(known.Name))
+		} else if t.Topic != nil {
+			r.noteInstead(acl.Delete, acl.Delete, acl.Topic(*t.Topic))
+		}
+	}
+}
+
+func recordBytes(t *kmsg.ProduceRequestTopic) (n int) {
+	for i := range t.Partitions {
+		n += len(t.Partitions[i].Records)
+	}
+	return n
+}
+
+// noteFetched adds the bytes of a response to the rows that authorizedTopic has noted.
+func (r *Request) noteFetched(results []fetchResult) {
+	bytes := 0
+	for i := range results {
+		t := results[i].topic
+		if t == nil {
+			continue
+		}
+
+		bytes += results[i].size()
+		if bytes > 0 && (i == len(results)-1 || results[i+1].topic != t) {
+			r.noteRecords(acl.Read, t, bytes)
+			bytes = 0
+		}
+	}
+}
+
+// shareObserver is shareCheck without an authorizer. It denies nothing.
+func (r *Request) shareObserver() func(kafkaproto.TopicID) error {
+	if r.broker.Uses == nil {
+		return nil
+	}
+	return func(id kafkaproto.TopicID) error {
+		if t, err := r.broker.topic("", id, true); err == nil {
+			r.noteRecords(acl.Read, t, 0)
+		}
+		return nil
+	}
+}
+
+func (r *Request) noteLookup(q records.Query, answer *records.Answer, result error) {
+	id, _ := kafkaproto.ParseTopicID(q.TopicID) // An invalid id belongs to no topic.
+	what := uses.Read(q.Topic, kafkaproto.TopicID{})
+	if t, err := r.broker.topic(q.Topic, id, q.Topic == ""); err == nil {
+		what = uses.Read(t.Name, t.ID)
+	}
+	if errors.Is(result, kerr.TopicAuthorizationFailed) {
+		what.Denied = true
+		what.TopicID = kafkaproto.TopicID{}
+	}
+	if what.Resource.Name != "" {
+		r.note(what, answer.Bytes())
+	}
+}
+
+// serveUses responds to a DescribeCluster request that has calls.Uses, and reports whether it has. A client that only tries
+// whether it may see the history leaves no denial in it.
+func (b *Broker) serveUses(r *Request, tags *kmsg.Tags) bool {
+	const maxQueryBytes = 4 << 10
+	if !calls.Uses.Has(tags) {
+		return false
+	}
+
+	q, invalid := uses.Query{}, calls.ErrAbsent
+	if calls.Uses.Size(tags) <= maxQueryBytes {
+		q, invalid = calls.Uses.Query(tags)
+	}
+	mayDescribe := func(resource acl.Resource) bool { return r.permits(acl.Describe, resource) }
+	var err error
+	switch {
+	case !mayDescribe(acl.Cluster()):
+		err = denials[acl.TypeCluster][acl.Describe]
+	case invalid != nil:
+		err = kafkaproto.Faultf(kerr.InvalidRequest, "The query for the client history must be JSON of at most %d bytes.", maxQueryBytes)
+	}
+	if err := cmp.Or(b.checkAnonymous(r), err); err != nil {
+		r.Respond(r.rejection(err))
+		return true
+	}
+
+	b.spawn(func() {
+		resp := kmsg.NewPtrDescribeClusterResponse()
+		resp.ClusterAuthorizedOperations = notAsked
+		report := b.Uses.Report(q, mayDescribe)
+		if !r.permits(acl.Alter, acl.Cluster()) {
+			report.HideGroups()
+		}
+		report.Policy = b.Authorizer.Policy(func(superUser string) bool {
+			return slices.ContainsFunc(report.Rows, func(row uses.Row) bool { return row.Principal.ListedIn([]string{superUser}) })
+		})
+		calls.Uses.Put(&resp.UnknownTags, calls.Text(report.Encode()))
+		r.Respond(resp)
+	})
+	return true
+}

@@ -1,0 +1,103 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// maxProgressQuery is the size in bytes of a query for a group and a few thousand topics.
+const maxProgressQuery = 256 << 10
+
+func asksForHealth(req *kmsg.DescribeClusterRequest) bool {
+	return calls.Problems.Has(&req.UnknownTags) || calls.Progress.Has(&req.UnknownTags) || calls.Decisions.Has(&req.UnknownTags) ||
+		calls.Obstacles.Has(&req.UnknownTags)
+}
+
+// tagHealth adds the problems, the decisions and a group's progress to a DescribeCluster response, if the request asks for them.
+func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
+	ctx, may := connContext{context.Background(), r.Conn}, func(resource acl.Resource) bool { return r.permits(acl.Describe, resource) }
+	if calls.Problems.Has(request) {
+		all := b.Node.Problems(ctx, may(acl.Cluster()))
+		for _, s := range b.Shares.Stuck() {
+			all = append(all, r.redactStuck(s).Problem())
+		}
+		list := calls.ProblemList{Problems: host.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())}
+		if !list.Partial {
+			list.Open = b.Node.OpenListeners()
+		}
+		if len(list.Open) > 0 && !b.hidesTopics(may) {
+			for i := range list.Open {
+				b.Uses.Describe(&list.Open[i])
+			}
+		}
+		calls.Problems.Put(response, list)
+	}
+	if calls.Obstacles.Has(request) {
+		calls.Obstacles.Put(response, b.Node.Obstacles(ctx))
+	}
+	if calls.Decisions.Has(request) {
+		visible := r.withoutHiddenSettings(b.decisions.Visible(int32(b.NodeID), may))
+		calls.Decisions.Put(response, calls.DecisionList{Decisions: visible, Denied: !may(acl.Cluster())})
+	}
+	if calls.Progress.Size(request) > maxProgressQuery {
+		return
+	}
+	if q, err := calls.Progress.Query(request); err == nil && may(acl.Group(q.Group)) {
+		report := b.Node.Activity(ctx, samples.Query{
+			Until: samples.LastSlot(b.Clock.Now()), Slots: samples.Slots, Groups: []string{q.Group}, Topics: q.Topics, Progress: true,
+		})
+		report.Restrict(may)
+		if len(report.Throttles) > 0 && !r.permits(acl.DescribeConfigs, acl.Cluster()) {
+			report.HideQuotaRules()
+		}
+		calls.Progress.Put(response, report)
+	}
+}
+
+// hidesTopics reports whether the latest clients of a listener could give away the writers that visibleProblems omits.
+func (b *Broker) hidesTopics(may func(acl.Resource) bool) bool {
+	for t := range b.Controller.Image().Topics() {
+		if !may(acl.Topic(t.Name)) && !meta.IsInternal(t.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// visibleProblems applies the rules of host.Problem. A client that may describe the cluster learns the kinds of the others.
+func visibleProblems(all []host.Problem, may func(acl.Resource) bool) (visible []host.Problem) {
+	cluster := may(acl.Cluster())
+	for _, p := range host.Merge(all) {
+		if !cluster { // The cause can name the source, the owner, the bucket or a file of another topic.
+			p = p.For(host.Clients)
+		}
+		named := len(p.Topics)
+		p.Topics = slices.DeleteFunc(p.Topics, func(name string) bool { return !may(acl.Topic(host.TopicOf(name))) })
+		if len(p.Topics) < named && p.Kind == "writes_slowed" { // Its text names the writers of all its topics.
+			p = p.For(host.Clients)
+		}
+		hidden := named > 0 && len(p.Topics) == 0 || p.Group != "" && !may(acl.Group(p.Group))
+		if !hidden && (cluster || named > 0 || p.Group != "" || p.Kind == host.RestoreRunning) {
+			visible = append(visible, p)
+		}
+		if cluster && (hidden || len(p.Topics) < named) {
+			visible = append(visible, host.Problem{
+				Kind: p.Kind, Severity: p.Severity, Text: "a topic or group that you may not describe has a problem of kind " + p.Kind,
+				Remedy: "run sluice cluster health as a user who may describe all topics and groups",
+			})
+		}
+	}
+	return host.Merge(visible)
+}
+
+// Hears reports whether this broker receives the heartbeats of a node.
+func (b *Broker) Hears(n kafkaproto.NodeID) bool { return b.hears(n) }

@@ -1,0 +1,131 @@
+package calls
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// Tags of DescribeCluster.
+const (
+	// RegistryURL is the URL of the broker's schema registry, if it serves one. It needs no ACL.
+	RegistryURL Tag[Empty, Text] = 0x51E8
+	// Controllers lists the dedicated controllers, if the client has Describe on the cluster.
+	Controllers Tag[[]Controller, []Controller] = 0x51F2
+	// ReplicaCounts includes the topics that Metadata hides from the client, if it has Describe on the cluster.
+	ReplicaCounts Tag[Empty, Counts] = 0x51F3
+	// Retired lists the brokers that are drained, have no replicas and are down. Like safe-to-restart, it needs no ACL.
+	Retired Tag[Empty, []int32] = 0x51D6
+)
+
+// Tags of other requests.
+const (
+	// Replicas is a tag of a Metadata request, and of each partition in the response.
+	Replicas Tag[ReplicaState, ReplicaState] = 0x51E0
+	// StuckQueues, in DescribeShareGroupOffsets, lists the stuck share partitions that the broker leads, of any group.
+	StuckQueues Tag[[]Stuck, []Stuck] = 0x51E1
+	// Verdict is a tag of DescribeQuorum.
+	Verdict Tag[quorum.Verdict, quorum.Verdict] = 0x51F2
+	// IfEmpty, in UnregisterBroker, rejects a broker that has replicas with INELIGIBLE_REPLICA.
+	IfEmpty Tag[Empty, Empty] = 0x51F3
+	// FeatureStatus is a tag of UpdateFeatures.
+	FeatureStatus = Tag[Empty, feature.Status](feature.StatusTag)
+	// Explain is a tag of DescribeAcls.
+	Explain = Tag[Empty, authz.Explanation](authz.ExplainTag)
+	// MemberOf, with Explain, gives the groups of the principal.
+	MemberOf Tag[acl.Groups, Empty] = 0x51FC
+	// WithBlocks, in DescribeAcls, adds all blocks of users to the response, whatever the filter.
+	WithBlocks Tag[Empty, Empty] = 0x51D4
+	// WhyBlocked, in ApiVersions, gets a blocked client the reason before its connection closes.
+	WhyBlocked Tag[Empty, Text] = 0x51D5
+	// Jobs is a tag of DescribeAcls.
+	Jobs = Tag[authz.JobQuery, authz.JobReport](authz.JobsTag)
+	// Authors, in CreateTopics or the first resource of IncrementalAlterConfigs, names the authors of the jobs that the
+	// request sets up. Naming another user needs Alter on the cluster.
+	Authors = Tag[[]authz.Job, Empty](authz.JobsTag)
+)
+
+type authorsKey struct{}
+
+// WithAuthors returns a context whose requests set up jobs for these authors, so that they never run as the client.
+func WithAuthors(ctx context.Context, jobs ...authz.Job) context.Context {
+	return context.WithValue(ctx, authorsKey{}, jobs)
+}
+
+// NameAuthors adds the context's authors of some topics or groups to the tags of a request.
+func NameAuthors(ctx context.Context, request *kmsg.Tags, names ...string) {
+	all, _ := ctx.Value(authorsKey{}).([]authz.Job)
+	if jobs := slices.DeleteFunc(slices.Clone(all), func(j authz.Job) bool { return !slices.Contains(names, j.Name) }); len(jobs) > 0 {
+		Authors.PutQuery(request, jobs)
+	}
+}
+
+// JobsRequest returns a request with the tag Jobs. A broker that ignores the tag finds few ACLs with its filter.
+func JobsRequest(q authz.JobQuery) *kmsg.DescribeACLsRequest {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.Operation, req.PermissionType = kmsg.ACLResourceTypeCluster, kmsg.ACLOperationAll, kmsg.ACLPermissionTypeDeny
+	Jobs.PutQuery(&req.UnknownTags, q)
+	return req
+}
+
+// Controller is a node with process.roles=controller.
+type Controller struct {
+	ID      int32  `json:"id"`
+	Address string `json:"address"`
+	Rack    string `json:"rack"`
+	Up      bool   `json:"up"`
+	// Active is true for the leader of the metadata quorum.
+	Active bool `json:"active"`
+}
+
+// Count is a number of assigned replicas. It includes those of canceled reassignments until their leaders have removed them.
+type Count struct {
+	Replicas int `json:"replicas"`
+	// Hidden is the part of Replicas in topics that the client may not describe.
+	Hidden int `json:"hidden,omitempty"`
+	// Restoring is one of the other topics that is being restored. Metadata omits it, and its replicas cannot move yet.
+	Restoring string `json:"restoring,omitempty"`
+}
+
+// Counts holds the brokers that have replicas, by id.
+type Counts map[int32]Count
+
+// ReplicaState is the replication state of a partition.
+type ReplicaState struct {
+	// CaughtUp lists the brokers whose replicas have caught up. Only the leader sets it.
+	CaughtUp []int32 `json:"caught_up,omitempty"`
+	// Failover is true if the partition has two replicas and may continue on one.
+	Failover bool `json:"failover,omitempty"`
+	// Eligible lists the brokers that hold every committed record of a two-replica partition.
+	Eligible []int32 `json:"eligible,omitempty"`
+	// Intact is true if the responding broker has no evidence that its own replica is corrupt or lost.
+	Intact bool `json:"intact,omitempty"`
+	// Lost lists the brokers whose replicas the controller has marked as lost, and Rebuilding those that have a replacement.
+	Lost       []int32 `json:"lost,omitempty"`
+	Rebuilding []int32 `json:"rebuilding,omitempty"`
+	// SoleVoter is true if the leader is the only voter, as after an unclean recovery. Only the leader sets it.
+	SoleVoter bool `json:"sole_voter,omitempty"`
+	// FileLimit is true if the responding broker cannot create its replica, because of its open file limit.
+	FileLimit bool `json:"file_limit,omitempty"`
+}
+
+// Stuck is a share partition that makes no progress.
+type Stuck struct {
+	Group     string      `json:"group"`
+	Topic     string      `json:"topic"`
+	Partition int32       `json:"partition"`
+	Cause     share.Cause `json:"cause"`
+	// Detail is empty if the client may not see it.
+	Detail string `json:"detail,omitempty"`
+	// HasLetters means that the group has a dead-letter topic.
+	HasLetters bool `json:"has_letters,omitempty"`
+	// Halted means that the partition has no other work than records that wait for the operator.
+	Halted bool `json:"halted,omitempty"`
+}

@@ -1,3 +1,0 @@
-// Package access manages SCRAM users, ACLs and blocks.
-// It follows the rules of package service and starts no goroutine.
-package access

@@ -1,3 +1,0 @@
-// Package logdirs reports the disk usage of brokers and replicas.
-// It follows the rules of package service and starts no goroutine.
-package logdirs

@@ -1,3 +1,0 @@
-// Package records produces, looks up and filters records.
-// It follows the rules of package service and starts no goroutine.
-package records

@@ -1,3 +1,0 @@
-// Package topics lists, describes, creates, trims and deletes topics.
-// It follows the rules of package service and starts no goroutine.
-package topics

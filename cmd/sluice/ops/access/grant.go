@@ -1,0 +1,132 @@
+package access
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Grant describes a set of ACLs.
+type Grant struct {
+	Principals, Hosts  []string // no hosts means all
+	Resources          []acl.Resource
+	Operations         []acl.Operation
+	Deny, Prefixed     bool
+	Producer, Consumer bool // add the operations of that role
+	FromFlags          bool // errors name command-line flags
+}
+
+func (g Grant) term(flag, plain string) string {
+	if g.FromFlags {
+		return flag
+	}
+	return plain
+}
+
+// Applies reports whether an ACL for an operation has an effect on a type of resource. As in Kafka, Delete on the cluster
+// covers the deletion of any topic, although it is not among the cluster's authorized operations.
+func Applies(op acl.Operation, t acl.ResourceType) bool {
+	return op == acl.All || op == acl.Delete && t == acl.TypeCluster || slices.Contains(t.Operations(), op)
+}
+
+func (g Grant) operationsOn(t acl.ResourceType) ([]acl.Operation, error) {
+	operations := slices.Clone(g.Operations)
+	if g.Producer && (t == acl.TypeTopic || t == acl.TypeTransactionalID) {
+		operations = append(operations, acl.Write)
+	}
+	if g.Producer && t == acl.TypeTopic {
+		operations = append(operations, acl.Create)
+	}
+	if g.Consumer && (t == acl.TypeTopic || t == acl.TypeGroup) {
+		operations = append(operations, acl.Read)
+	}
+	if len(operations) == 0 || slices.ContainsFunc(operations, func(op acl.Operation) bool { return !Applies(op, t) }) {
+		return nil, ops.Errorf(ops.Invalid, "a %s resource needs %s All or some of %v", t,
+			g.term("--operation with", "the operation"), t.Operations())
+	}
+	slices.Sort(operations)
+	return slices.Compact(operations), nil
+}
+
+// validate rejects ACLs that a broker would store but that could never match.
+func (g Grant) validate() error {
+	if len(g.Principals) == 0 || len(g.Resources) == 0 {
+		return ops.Errorf(ops.Invalid, "an ACL needs a principal and a resource")
+	}
+	for _, principal := range g.Principals {
+		if err := checkPrincipal(principal); err != nil {
+			return err
+		}
+	}
+	for _, host := range g.Hosts {
+		if _, err := netip.ParseAddr(host); err != nil && host != acl.Wildcard && !strings.Contains(host, "/") {
+			return ops.Errorf(ops.Invalid, "%s %q is not an IP address or CIDR block", g.term("--host", "host"), host)
+		}
+	}
+	for _, r := range g.Resources {
+		if r.Name == acl.Wildcard && g.Prefixed || r.Name != acl.Wildcard && r.Type == acl.TypeTopic && strings.ContainsAny(r.Name, "*,") {
+			return ops.Errorf(ops.Invalid, "%q would match nothing: give %s, or '*' alone", r.Name,
+				g.term("one name per flag, a prefix with --prefixed", "one name, a prefix"))
+		}
+	}
+	return nil
+}
+
+// checkPrincipal rejects a principal type that no login produces. A deny ACL for it would have no effect.
+func checkPrincipal(principal string) error {
+	kind, name, _ := strings.Cut(principal, ":")
+	meant := "User:" + principal
+	for _, known := range []string{"User", "Group"} {
+		if strings.EqualFold(kind, known) {
+			meant = known + ":" + name
+		}
+	}
+	if meant != principal {
+		return ops.Errorf(ops.Invalid, "principal %q would match no client, because the types are User and Group: write %q", principal, meant)
+	}
+	if err := authz.CheckGroup(principal); err != nil {
+		return ops.Errorf(ops.Invalid, "%s", *kafkaproto.Message(err))
+	}
+	return nil
+}
+
+// Bindings validates the grant and returns one ACL for each principal, host, resource and operation.
+func (g Grant) Bindings() (all []acl.Binding, err error) {
+	if err := g.validate(); err != nil {
+		return nil, err
+	}
+	if len(g.Hosts) == 0 {
+		g.Hosts = []string{acl.Wildcard}
+	}
+	for _, r := range g.Resources {
+		b := acl.Binding{Type: r.Type, Name: r.Name, Pattern: acl.Literal, Permission: acl.Allow}
+		if g.Prefixed && r.Type != acl.TypeCluster {
+			b.Pattern = acl.Prefixed
+		}
+		if g.Deny {
+			b.Permission = acl.Deny
+		}
+		ops, err := g.operationsOn(r.Type)
+		if err != nil {
+			return nil, err
+		}
+		for _, b.Principal = range g.Principals {
+			for _, b.Host = range g.Hosts {
+				for _, b.Operation = range ops {
+					all = append(all, b)
+				}
+			}
+		}
+	}
+	for _, b := range all {
+		if err := b.Validate(); err != nil {
+			return nil, ops.Errorf(ops.Invalid, "%s", *kafkaproto.Message(err))
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,183 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+// User is a SCRAM user.
+type User struct {
+	Name        string       `json:"name"`
+	Credentials []Credential `json:"credentials"`
+}
+
+// Credential describes a stored password hash.
+type Credential struct {
+	Mechanism  string `json:"mechanism"`
+	Iterations int32  `json:"iterations"`
+}
+
+// Mechanisms lists the user's mechanisms.
+func (u User) Mechanisms() string {
+	var names []string
+	for _, c := range u.Credentials {
+		names = append(names, c.Mechanism)
+	}
+	return strings.Join(names, ",")
+}
+
+// Users returns those of the named users that exist, or all users, sorted by name.
+func Users(ctx context.Context, c *ops.Client, names ...string) ([]User, error) {
+	return ops.Get(ctx, c, func(c *ops.Client) ([]User, error) { return describeUsers(ctx, c, names...) })
+}
+
+// describeUsers prefers the broker that alterUser uses, so that it sees earlier changes.
+func describeUsers(ctx context.Context, c *ops.Client, names ...string) ([]User, error) {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	for _, name := range names {
+		req.Users = append(req.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: name})
+	}
+	cluster, err := c.Admin.BrokerMetadata(ctx)
+	if err != nil {
+		return nil, ops.Explain("list the brokers", err, "")
+	}
+	resp, err := req.RequestWith(ctx, c.Broker(int(cluster.Controller)))
+	if err != nil { // the controller is down; any broker can respond
+		resp, err = req.RequestWith(ctx, c)
+	}
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, ops.Explain("describe users", err, ops.Missing(err, "Describe", "cluster"))
+	}
+	var users []User
+	for _, result := range resp.Results {
+		if result.ErrorCode == kerr.ResourceNotFound.Code {
+			continue
+		}
+		if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
+			return nil, ops.Explain("describe user "+c.Style.Name(result.User), err, "")
+		}
+		user := User{Name: result.User}
+		for _, info := range result.CredentialInfos {
+			user.Credentials = append(user.Credentials, Credential{kadm.ScramMechanism(info.Mechanism).String(), info.Iterations})
+		}
+		users = append(users, user)
+	}
+	slices.SortFunc(users, func(a, b User) int { return strings.Compare(a.Name, b.Name) })
+	return users, nil
+}
+
+// alterUser changes one credential. The protocol allows one per user and request.
+func alterUser(ctx context.Context, c *ops.Client, req kmsg.AlterUserSCRAMCredentialsRequest, action string) error {
+	attempts := 0
+	return c.Do(ctx, func(c *ops.Client) error {
+		attempts++
+		resp, err := req.RequestWith(ctx, c)
+		switch {
+		case err != nil:
+			return ops.Explain(action, err, "")
+		case len(resp.Results) != 1:
+			return fmt.Errorf("%s: the broker returned %d results", action, len(resp.Results))
+		case attempts > 1 && resp.Results[0].ErrorCode == kerr.ResourceNotFound.Code:
+			return nil // An attempt whose response was lost has deleted it.
+		}
+		return responseError(action, resp.Results[0].ErrorCode, resp.Results[0].ErrorMessage)
+	})
+}
+
+// DeleteUser deletes the credentials that Users returned. A request may name a user only once, so each of the at most
+// two credentials takes a round trip.
+func DeleteUser(ctx context.Context, c *ops.Client, user User) error {
+	for _, credential := range user.Credentials {
+		mechanism, _ := authn.ScramMechanism(credential.Mechanism)
+		req := kmsg.NewAlterUserSCRAMCredentialsRequest()
+		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user.Name, Mechanism: int8(mechanism)}}
+		if err := alterUser(ctx, c, req, fmt.Sprintf("delete the %s credential of %q", credential.Mechanism, user.Name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// MaxPasswordBytes bounds a password.
+const MaxPasswordBytes = 4096
+
+// PasswordChange creates a user, or replaces all credentials of an existing one.
+type PasswordChange struct {
+	Name, Password string
+	Create         bool
+	Mechanisms     []string // of a new user; empty means all
+	Iterations     int32    // 0 means the minimum, or unchanged
+}
+
+// Validate checks the password.
+func (p PasswordChange) Validate() error {
+	if p.Password == "" || len(p.Password) > MaxPasswordBytes || strings.Contains(p.Password, "\n") {
+		return ops.Errorf(ops.Invalid, "the new password must be one line of 1 to %d bytes", MaxPasswordBytes)
+	}
+	return nil
+}
+
+// SetPassword stores salted hashes of a password.
+func SetPassword(ctx context.Context, c *ops.Client, change PasswordChange) (user User, err error) {
+	if err := change.Validate(); err != nil {
+		return user, err
+	}
+	name := change.Name
+	switch users, err := Users(ctx, c, name); {
+	case err != nil:
+		return user, err
+	case change.Create && len(users) > 0:
+		return user, ops.Errorf(ops.Conflict, "user %q already exists%s", name, c.Style.Advice(ops.UserExists, name))
+	case change.Create:
+		user.Name = name
+		for _, mechanism := range []string{authn.ScramSHA256, authn.ScramSHA512} {
+			if !excludes(change.Mechanisms, mechanism) {
+				user.Credentials = append(user.Credentials, Credential{mechanism, meta.MinScramIterations})
+			}
+		}
+	case len(users) == 0:
+		return user, ops.Errorf(ops.NotFound, "user %q does not exist", name)
+	default:
+		user = users[0]
+	}
+	for _, credential := range user.Credentials {
+		credential.Iterations = cmp.Or(change.Iterations, credential.Iterations)
+		if err := SetCredential(ctx, c, name, credential, change.Password); err != nil {
+			return user, err
+		}
+	}
+	return user, nil
+}
+
+// SetCredential stores a salted hash of a password for one mechanism, and keeps the user's other credentials.
+func SetCredential(ctx context.Context, c *ops.Client, name string, credential Credential, password string) error {
+	next := meta.ScramCredential{Iterations: credential.Iterations, Salt: authn.NewSalt()}
+	var known bool
+	if next.Mechanism, known = authn.ScramMechanism(credential.Mechanism); !known {
+		return fmt.Errorf("user %q has a credential of an unknown mechanism", name)
+	}
+	salted, err := authn.SaltPassword(next, password)
+	if err != nil {
+		return err
+	}
+
+	req := kmsg.NewAlterUserSCRAMCredentialsRequest()
+	req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+		Name: name, Mechanism: int8(next.Mechanism), Iterations: next.Iterations, Salt: next.Salt, SaltedPassword: salted,
+	}}
+	return alterUser(ctx, c, req, fmt.Sprintf("store the %s credential of %q", credential.Mechanism, name))
+}

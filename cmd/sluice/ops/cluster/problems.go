@@ -1,0 +1,131 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
+	"github.com/sluicelog/sluice/kafkaproto/task"
+)
+
+// reported holds the problems that brokers have reported, by broker.
+type reported map[int32][]host.Problem
+
+// askBrokers returns the problems of the brokers that have just responded to a probe. It uses only them as seeds, because
+// others may hang. It notes the checks that it had to skip.
+func (r *HealthReport) askBrokers(ctx context.Context, c *ops.Client, v *View) reported {
+	up := v.brokerIDs(func(b *Broker) bool { return b.State == Up })
+	var seeds []string
+	for _, id := range up {
+		seeds = append(seeds, v.Broker(id).Address)
+	}
+	if len(up) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, roundtrip.Extend(ctx, 2*probeTimeout))
+	defer cancel()
+	direct, err := c.With(kgo.SeedBrokers(seeds...))
+	if err != nil {
+		return reported{-1: {unchecked(err)}}
+	}
+	defer direct.Close()
+	lists, errs := make([]calls.ProblemList, len(up)), make([]error, len(up))
+	asked := direct.SeedBrokers()
+	task.Parallel(ctx, len(asked), func(i int) { lists[i], errs[i] = ops.Problems(ctx, asked[i]) })
+	all := make(reported)
+	for i, id := range up {
+		v.nameFullRacks(lists[i].Problems)
+		all[id] = lists[i].Problems
+		r.addOpen(id, lists[i].Open)
+		if errs[i] != nil && !errors.Is(errs[i], calls.ErrAbsent) {
+			all[id] = []host.Problem{unchecked(fmt.Errorf("broker %d: %w", id, errs[i]))}
+		}
+	}
+	if slices.ContainsFunc(lists, func(l calls.ProblemList) bool { return l.Partial }) {
+		r.Notes = append(r.Notes, "open listeners, certificates, mirrors, object storage and the authors of views and queues are not "+
+			"checked without the Describe permission on the cluster")
+	}
+	return all
+}
+
+func unchecked(err error) host.Problem {
+	return host.Problem{
+		Kind: "broker_unreachable", Text: fmt.Sprintf("cannot check for further problems: %v", err),
+		Remedy: "repeat the command; if the broker still does not respond, check its log",
+	}
+}
+
+// add skips the kinds that the report has already, from the view of all brokers.
+func (r *HealthReport) add(byBroker reported) {
+	var all []host.Problem
+	stalls := make(map[string]string) // the first text of each stalled mirror, by the remedy, which names it
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		byBroker[id] = host.Merge(byBroker[id])
+		for i := range byBroker[id] {
+			if p := &byBroker[id][i]; p.Kind == "mirror_stalled" { // Each broker words the failure of its own connection.
+				p.Text = cmp.Or(stalls[p.Remedy], p.Text)
+				stalls[p.Remedy] = p.Text
+			}
+		}
+		all = append(all, byBroker[id]...)
+	}
+	all = slices.DeleteFunc(all, func(p host.Problem) bool {
+		return slices.ContainsFunc(r.Degraded, func(s Symptom) bool { return s.Kind == p.Kind && s.Group == p.Group })
+	})
+	for _, p := range host.Shorten(host.Merge(all)) {
+		s := Symptom{Kind: p.Kind, Text: p.String(), Remedy: p.Remedy, Group: p.Group, Brokers: byBroker.sources(p), Partitions: []string{}}
+		for _, name := range p.Topics {
+			if topic := host.TopicOf(name); topic == name {
+				s.Topics = append(s.Topics, name)
+			} else {
+				s.Partitions = append(s.Partitions, name)
+			}
+		}
+		if strings.HasPrefix(p.Kind, "remote_") {
+			s.Text = fmt.Sprintf("object storage on broker %s: %s", joinIDs(s.Brokers), s.Text)
+		}
+		if p.Severity == host.Warning {
+			s.Text += "; " + p.Remedy
+			r.Warnings = append(r.Warnings, s)
+			continue
+		}
+		if r.Healthy, r.Degraded = false, append(r.Degraded, s); !slices.Contains(r.Todo, p.Remedy) {
+			r.Todo = append(r.Todo, p.Remedy)
+		}
+	}
+}
+
+// sources returns the brokers that have reported a problem that is not a group's.
+func (r reported) sources(p host.Problem) []int32 {
+	ids := []int32{}
+	for id, problems := range r {
+		if id >= 0 && p.Group == "" && slices.ContainsFunc(problems, func(o host.Problem) bool { return o.Compare(p) == 0 }) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// restartObstacles returns a broker's reasons against a rolling restart. The problems of mirrors, queues and other features
+// are none, because they could block the restart that fixes them.
+func restartObstacles(ctx context.Context, b *kgo.Broker) ([]string, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	calls.Obstacles.Ask(&req.UnknownTags)
+	resp, err := req.RequestWith(ctx, b)
+	if err != nil || !calls.Obstacles.Has(&resp.UnknownTags) {
+		return nil, err
+	}
+	return calls.Obstacles.Get(&resp.UnknownTags)
+}

@@ -1,0 +1,55 @@
+package grants
+
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+// Rules are all that an authorizer decides by.
+type Rules struct {
+	Policy acl.Policy
+	ACLs   *acl.Set
+}
+
+// With returns the rules after a change. It skips invalid bindings, which no broker stores.
+func (r Rules) With(added, removed []acl.Binding) Rules {
+	for _, b := range added {
+		if b.Validate() == nil {
+			r.ACLs = r.ACLs.With(b)
+		}
+	}
+	for _, b := range removed {
+		if b.Validate() == nil {
+			r.ACLs = r.ACLs.Without(b)
+		}
+	}
+	return r
+}
+
+// decide repeats the check that a row stands for, with the alternatives that the broker accepts for it. Only wildcards
+// match a name, a user or a host that the row has lost.
+func (r Rules) decide(row *uses.Row) acl.Decision {
+	d := r.Policy.Decide(r.ACLs, row.Principal.Request(row.Host, row.Operation, row.Resource))
+	if d.Allowed {
+		return d
+	}
+
+	if row.OrCluster != 0 {
+		if other := r.Policy.Decide(r.ACLs, row.Principal.Request(row.Host, row.OrCluster, acl.Cluster())); other.Allowed {
+			return other
+		}
+	}
+	if row.Operation == acl.IdempotentWrite && r.Policy.AllowsAny(r.ACLs, row.Principal.Request(row.Host, acl.Write, acl.Topic(""))) {
+		return acl.Decision{Allowed: true}
+	}
+	return d
+}
+
+// Denied returns the rows of successful requests that the rules allow before a change, but not after it.
+func Denied(rows []uses.Row, before, after Rules) []uses.Row {
+	return slices.DeleteFunc(slices.Clone(rows), func(row uses.Row) bool {
+		return row.Denied || row.Operation == 0 || after.decide(&row).Allowed || !before.decide(&row).Allowed
+	})
+}

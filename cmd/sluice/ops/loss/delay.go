@@ -1,0 +1,63 @@
+package loss
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// ofDeleteDelay describes the loss from a shorter delete delay, which also applies to the deletions that are waiting.
+func ofDeleteDelay(ctx context.Context, c *ops.Client, r settings.Resource, ops []kadm.AlterConfig) ([]string, error) {
+	at := slices.IndexFunc(ops, func(op kadm.AlterConfig) bool { return op.Name == config.DeleteDelayKey })
+	if kind, _, broker := r.Parts(); kind != kmsg.ConfigResourceTypeBroker || broker >= 0 || at < 0 { // No broker has a value of its own.
+		return nil, nil
+	}
+
+	all, err := settings.Describe(ctx, c, r)
+	if err != nil {
+		return nil, err
+	}
+	find := func(name string) settings.Setting {
+		if at := slices.IndexFunc(all, func(s settings.Setting) bool { return s.Name == name }); at >= 0 {
+			return all[at]
+		}
+		return settings.Setting{}
+	}
+
+	url, delay := find(config.RemoteURLKey).Value, find(config.DeleteDelayKey)
+	now, next := millis(delay.Value), millis(ops[at].Value)
+	if ops[at].Op == kadm.DeleteConfig {
+		next = millis(inherited(delay))
+	}
+	if url == nil || *url == "" || next == 0 || next >= now {
+		return nil, nil
+	}
+	return []string{fmt.Sprintf("the objects from which a restore can undo a deletion older than %s=%d", config.DeleteDelayKey, next)}, nil
+}
+
+// inherited returns the value of a broker setting without its dynamic values.
+func inherited(s settings.Setting) *string {
+	for _, synonym := range s.Synonyms {
+		if synonym.Source == kmsg.ConfigSourceStaticBrokerConfig {
+			return synonym.Value
+		}
+	}
+	return s.Default
+}
+
+// millis returns 0 for a missing or invalid value, which the broker rejects.
+func millis(text *string) int64 {
+	if text == nil {
+		return 0
+	}
+	n, _ := strconv.ParseInt(*text, 10, 64)
+	return max(n, 0)
+}
