@@ -135,7 +135,7 @@ verify: ## formatting, vet, repository rules, generated docs
 
 generate: ## regenerate the docs tables that derive from the code
 	$(GO) test -count=1 ./compat/docs -run TestGenerated -update
-	$(GO) test -count=1 ./cmd/sluice/cli ./cmd/sluice/broker/host -run TestGenerated -update
+	$(GO) test -count=1 ./cmd/sluice/cli ./cmd/sluice/calls/health -run TestGenerated -update
 	$(GO) test -count=1 ./compat/tidy -update
 
 schema: ## regenerate the request layouts from Kafka's message definitions (needs a JDK and Maven)

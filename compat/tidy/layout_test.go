@@ -14,7 +14,7 @@ import (
 const (
 	program = "cmd/sluice/"
 	// maxInternal bounds the entries of cmd/sluice/internal. A package with one user goes under that user.
-	maxInternal = 10
+	maxInternal = 4
 	// maxRawTasks bounds the uses of go, sync.WaitGroup and AfterFunc in the features and the assembly.
 	maxRawTasks = 5
 )
@@ -49,23 +49,38 @@ func TestInternalStaysSmall(t *testing.T) {
 	}
 }
 
-// mayImport applies the rules between the folders of the program.
+// parts are the folders of the program, each with the others that it may import. The broker and its tools meet in calls,
+// and only web, node and cli see both.
+var parts = map[string][]string{
+	"internal": {},
+	"calls":    {"internal"},
+	"broker":   {"internal", "calls"},
+	"ops":      {"internal", "calls"},
+	"web":      {"internal", "calls", "broker", "ops"},
+	"node":     {"internal", "calls", "broker", "ops", "web"},
+	"cli":      {"internal", "calls", "broker", "ops", "web", "node"},
+}
+
+// mayImport applies the rules between the folders of the program. A folder that parts lacks may import no other.
 func mayImport(from, to string) bool {
-	const features = "internal/features"
-	is := func(folders ...string) bool { return slices.Contains(folders, strings.TrimPrefix(to, program)) }
+	if !strings.HasPrefix(from, program) || !strings.HasPrefix(to, program) {
+		return true
+	}
+	part, _, _ := strings.Cut(strings.TrimPrefix(from, program), "/")
+	if !within(to, part) && !within(to, parts[part]...) {
+		return false
+	}
+
+	const features = "broker/features"
 	switch {
-	case within(from, features, "internal/host"):
-		return !within(to, "admin", "assembly", "node", "cli", "api", "internal/service")
-	case within(from, "internal/access"):
-		return !within(to, "admin", "assembly", "node", "cli")
+	case within(from, features, "broker/host", "broker/access"):
+		return !within(to, "broker/assembly", "broker/api")
 	case !within(to, features):
 		return true
-	case within(from, "admin/internal/console"):
-		return is(features + "/registry/rules")
-	case within(from, "admin"):
-		return is(features)
-	case within(from, "internal/service"):
-		return is(features+"/registry/format", features+"/registry/field")
+	case within(from, "web/console"):
+		return to == program+features+"/registry/rules"
+	case within(from, "web"):
+		return to == program+features
 	}
 	return true
 }
@@ -79,8 +94,10 @@ func TestProgramImports(t *testing.T) {
 		}
 	})
 	for _, pair := range [][2]string{
-		{"internal/features/mirror", "api"}, {"internal/host", "internal/service/groups"}, {"internal/access/authz", "node"},
-		{"admin", "internal/features/mirror"}, {"admin/internal/console", "internal/features"}, {"internal/service", "internal/features/registry"},
+		{"broker/api", "ops"}, {"broker/assembly", "web/admin"}, {"broker/host", "ops/groups"}, {"broker/access/authz", "node"},
+		{"ops/groups", "broker/host"}, {"ops", "web/httpapi"}, {"calls", "broker/access/authz"}, {"calls/health", "web/console"},
+		{"calls", "ops"}, {"internal/wording", "calls"}, {"web/admin", "node"}, {"unlisted", "broker/api"},
+		{"broker/features/mirror", "broker/api"}, {"web/admin", "broker/features/mirror"}, {"web/console", "broker/features"},
 	} {
 		if mayImport(program+pair[0], program+pair[1]) {
 			t.Errorf("the rules let %s import %s", pair[0], pair[1])
@@ -96,7 +113,7 @@ func TestFeaturesUseTasks(t *testing.T) {
 		if sel, ok := n.(*ast.SelectorExpr); ok {
 			raw = sel.Sel.Name == "WaitGroup" || sel.Sel.Name == "AfterFunc" && types.ExprString(sel.X) != "context"
 		}
-		if raw && within(s.folder, "internal/features", "assembly") {
+		if raw && within(s.folder, "broker/features", "broker/assembly") {
 			uses = append(uses, fmt.Sprintf("%s:%d", s.name, s.line(n.Pos())))
 		}
 	})
@@ -113,9 +130,9 @@ func TestSharedMechanisms(t *testing.T) {
 		case *ast.SelectorExpr:
 			switch name := n.Sel.Name; {
 			case !strings.HasPrefix(s.name, program):
-			case (name == "CallPeer" || name == "OpenPeerStream") && !within(s.folder, "internal/host"):
+			case (name == "CallPeer" || name == "OpenPeerStream") && !within(s.folder, "broker/host"):
 				advice = "call other brokers through host.Method or host.Peers"
-			case name == "Each" && strings.HasSuffix(strings.ToLower(types.ExprString(n.X)), "tags") && !within(s.folder, "internal/ext"):
+			case name == "Each" && strings.HasSuffix(strings.ToLower(types.ExprString(n.X)), "tags") && !within(s.folder, "calls"):
 				advice = "read tagged fields through package calls"
 			}
 		case *ast.CompositeLit:

@@ -10,17 +10,17 @@ import (
 // identitySources lists, for each way to build an identity from a bare name, the files and folders that may use it.
 var identitySources = map[string][]string{
 	"NewPrincipal": {
-		"cmd/sluice/broker/access/authn/",             // logins
-		"cmd/sluice/broker/api/login.go",              // a certificate, and the name that a failed login claims
-		"cmd/sluice/web/admin/login.go",               // a certificate
-		"cmd/sluice/node/peer_tls.go",                 // a peer's certificate
-		"cmd/sluice/node/declared.go",                 // the first entry of super.users
-		"cmd/sluice/broker/api/29_describe_acls.go",   // the principal that a client wants explained
-		"cmd/sluice/web/delegate/wire.go",             // decodes a forwarded caller
-		"cmd/sluice/broker/access/authz/jobs_wire.go", // decodes the author of another cluster's job
-		"cmd/sluice/broker/access/authz/indirect.go",  // the principals that ACLs name
-		"cmd/sluice/broker/access/uses/codec.go",      // decodes a recorded client
-		"controller/meta/author.go",                   // decodes a stored author
+		"cmd/sluice/broker/access/authn/",            // logins
+		"cmd/sluice/broker/api/login.go",             // a certificate, and the name that a failed login claims
+		"cmd/sluice/web/admin/login.go",              // a certificate
+		"cmd/sluice/node/peer_tls.go",                // a peer's certificate
+		"cmd/sluice/node/declared.go",                // the first entry of super.users
+		"cmd/sluice/broker/api/29_describe_acls.go",  // the principal that a client wants explained
+		"cmd/sluice/web/delegate/wire.go",            // decodes a forwarded caller
+		"cmd/sluice/calls/authors/jobs.go",           // decodes the author of another cluster's job
+		"cmd/sluice/broker/access/authz/indirect.go", // the principals that ACLs name
+		"cmd/sluice/calls/uses/codec.go",             // decodes a recorded client
+		"controller/meta/author.go",                  // decodes a stored author
 	},
 	"NewAuthor":   {"controller/meta/author.go"},
 	"Author":      {"controller/meta/author.go"},

@@ -29,16 +29,16 @@ func TestEveryKindOfProblemIsDocumentedAndTested(t *testing.T) {
 		case s.test:
 			tested = append(tested, find(`\.Problem\("(\w+)"\)`, s.text)...)
 			tested = append(tested, find(`health\(1, "(authorizer_\w+)"\)`, s.text)...) // these need a login
-		case strings.Contains(text, "host.Problem") || strings.Contains(text, "Symptom{") || s.name == "controller/share/status.go":
+		case strings.Contains(text, "health.Problem") || strings.Contains(text, "Symptom{") || s.name == "controller/share/status.go":
 			declared = append(declared, find(`Kind(?::|(?:, [\w.]+)* =) +"(\w+)"`, s.text)...)
 			fallthrough
-		case s.folder == "cmd/sluice/broker/host" && !strings.HasSuffix(s.name, "kind_table.go"):
+		case within(s.folder, "broker/host", "calls/health") && !strings.HasSuffix(s.name, "kind_table.go"):
 			product = append(product, s.text...)
 		}
 	}
 	for _, kind := range slices.Concat(declared, tested) {
 		if !slices.Contains(documented, kind) && kind != "queues_unknown" { // of group describe
-			t.Errorf("cmd/sluice/broker/host/kind_table.go lacks the kind %s, or make generate has not run", kind)
+			t.Errorf("cmd/sluice/calls/health/kind_table.go lacks the kind %s, or make generate has not run", kind)
 		}
 	}
 	for _, kind := range documented {

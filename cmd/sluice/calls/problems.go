@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -35,7 +35,7 @@ type DecisionList struct {
 
 // ProblemList omits the problems of replication, which a client derives from the metadata of all brokers.
 type ProblemList struct {
-	Problems []host.Problem `json:"problems"`
+	Problems []health.Problem `json:"problems"`
 	// Partial is true if the client lacks Describe on the cluster.
 	Partial bool `json:"partial,omitempty"`
 	// Open is empty if Partial is true, and before release 0.13.
@@ -52,7 +52,7 @@ type ProgressQuery struct {
 const NoBackup = "no_backup"
 
 // Unconfirmed describes a cluster whose settings a recovery may have changed.
-var Unconfirmed = host.Problem{
+var Unconfirmed = health.Problem{
 	Kind: "settings_unconfirmed",
 	Text: "retention and compaction are suspended, disks fill up, and queues with a share.filter deliver nothing: " +
 		"a recovery, import or forced promotion may have lost settings",
@@ -89,8 +89,8 @@ func (s Stuck) copying() string {
 }
 
 // Problem describes a stuck share partition.
-func (s Stuck) Problem() host.Problem {
-	p := host.Problem{Kind: string(s.Cause), Group: s.Group, Topics: []string{fmt.Sprintf("%s/%d", s.Topic, s.Partition)}}
+func (s Stuck) Problem() health.Problem {
+	p := health.Problem{Kind: string(s.Cause), Group: s.Group, Topics: []string{fmt.Sprintf("%s/%d", s.Topic, s.Partition)}}
 	switch s.Cause {
 	case share.DeadLettersFail:
 		p.Text = fmt.Sprintf("group %q cannot write its dead letters (%s), so records stay unfinished", s.Group,
@@ -134,17 +134,17 @@ func (s Stuck) Problem() host.Problem {
 }
 
 // JobProblems describes the jobs that are stopped or have no author.
-func JobProblems(jobs []authz.Job) (all []host.Problem) {
+func JobProblems(jobs []authors.Job) (all []health.Problem) {
 	var unchecked []string
 	for _, j := range jobs {
 		if j.Stopped != "" {
-			all = append(all, host.Problem{Kind: "author_denied", Text: j.State(), Remedy: authz.Remedy})
+			all = append(all, health.Problem{Kind: "author_denied", Text: j.State(), Remedy: authors.Remedy})
 		} else if j.Author == "" {
 			unchecked = append(unchecked, j.String())
 		}
 	}
 	if len(unchecked) > 0 {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: "no_author", Remedy: "record one with sluice acl take-over --no-author",
 			Text: fmt.Sprintf("no author is recorded for %s, so no revocation stops that work", wording.SomeOf(unchecked)),
 		})
@@ -153,9 +153,9 @@ func JobProblems(jobs []authz.Job) (all []host.Problem) {
 }
 
 // ApplyProblems describes the declared resources that a broker has failed to apply, given one per line.
-func ApplyProblems(failures string) (all []host.Problem) {
+func ApplyProblems(failures string) (all []health.Problem) {
 	for line := range strings.Lines(failures) {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: "not_applied", Text: "a declared resource is not applied: " + strings.TrimSpace(line),
 			Remedy: "correct the declaration, or run sluice apply with it; the broker retries",
 		})

@@ -6,7 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
@@ -38,7 +39,7 @@ const (
 	// FeatureStatus is a tag of UpdateFeatures.
 	FeatureStatus = Tag[Empty, feature.Status](feature.StatusTag)
 	// Explain is a tag of DescribeAcls.
-	Explain = Tag[Empty, authz.Explanation](authz.ExplainTag)
+	Explain = Tag[Empty, aclwire.Explanation](aclwire.ExplainTag)
 	// MemberOf, with Explain, gives the groups of the principal.
 	MemberOf Tag[acl.Groups, Empty] = 0x51FC
 	// WithBlocks, in DescribeAcls, adds all blocks of users to the response, whatever the filter.
@@ -46,29 +47,29 @@ const (
 	// WhyBlocked, in ApiVersions, gets a blocked client the reason before its connection closes.
 	WhyBlocked Tag[Empty, Text] = 0x51D5
 	// Jobs is a tag of DescribeAcls.
-	Jobs = Tag[authz.JobQuery, authz.JobReport](authz.JobsTag)
+	Jobs = Tag[authors.JobQuery, authors.JobReport](authors.JobsTag)
 	// Authors, in CreateTopics or the first resource of IncrementalAlterConfigs, names the authors of the jobs that the
 	// request sets up. Naming another user needs Alter on the cluster.
-	Authors = Tag[[]authz.Job, Empty](authz.JobsTag)
+	Authors = Tag[[]authors.Job, Empty](authors.JobsTag)
 )
 
 type authorsKey struct{}
 
 // WithAuthors returns a context whose requests set up jobs for these authors, so that they never run as the client.
-func WithAuthors(ctx context.Context, jobs ...authz.Job) context.Context {
+func WithAuthors(ctx context.Context, jobs ...authors.Job) context.Context {
 	return context.WithValue(ctx, authorsKey{}, jobs)
 }
 
 // NameAuthors adds the context's authors of some topics or groups to the tags of a request.
 func NameAuthors(ctx context.Context, request *kmsg.Tags, names ...string) {
-	all, _ := ctx.Value(authorsKey{}).([]authz.Job)
-	if jobs := slices.DeleteFunc(slices.Clone(all), func(j authz.Job) bool { return !slices.Contains(names, j.Name) }); len(jobs) > 0 {
+	all, _ := ctx.Value(authorsKey{}).([]authors.Job)
+	if jobs := slices.DeleteFunc(slices.Clone(all), func(j authors.Job) bool { return !slices.Contains(names, j.Name) }); len(jobs) > 0 {
 		Authors.PutQuery(request, jobs)
 	}
 }
 
 // JobsRequest returns a request with the tag Jobs. A broker that ignores the tag finds few ACLs with its filter.
-func JobsRequest(q authz.JobQuery) *kmsg.DescribeACLsRequest {
+func JobsRequest(q authors.JobQuery) *kmsg.DescribeACLsRequest {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.Operation, req.PermissionType = kmsg.ACLResourceTypeCluster, kmsg.ACLOperationAll, kmsg.ACLPermissionTypeDeny
 	Jobs.PutQuery(&req.UnknownTags, q)

@@ -8,9 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -57,12 +58,12 @@ func TestGoldenTags(t *testing.T) {
 	checkBytes(t, IfEmpty, Empty{}, `51F3:`, `51F3:`)
 	checkBytes(t, FeatureStatus, feature.Status{Finalized: 5, Brokers: []feature.BrokerStatus{{ID: 1, Supported: 6, Online: true, Controller: true}}},
 		`51F0:`, `51F0:{"finalized":5,"brokers":[{"id":1,"supported":6,"online":true,"controller":true}]}`)
-	checkBytes(t, Explain, authz.Explanation{Allowed: true, Principal: "User:a", Host: "h", Operation: "o", Resource: "r", Rule: "x"},
+	checkBytes(t, Explain, aclwire.Explanation{Allowed: true, Principal: "User:a", Host: "h", Operation: "o", Resource: "r", Rule: "x"},
 		`51F8:`, `51F8:{"allowed":true,"principal":"User:a","host":"h","operation":"o","resource":"r","reason":"","rule":"x"}`)
-	checkBytes(t, Jobs, authz.JobReport{Jobs: []authz.Job{{Kind: "view", Name: "v", Target: "t", Author: "User:a"}}, Incomplete: "i"},
+	checkBytes(t, Jobs, authors.JobReport{Jobs: []authors.Job{{Kind: "view", Name: "v", Target: "t", Author: "User:a"}}, Incomplete: "i"},
 		`51F9:{}`, `51F9:{"jobs":[{"kind":"view","name":"v","target":"t","author":"User:a"}],"incomplete":"i"}`)
-	problem := host.Problem{Kind: "k", Severity: host.Error, Text: "t", Remedy: "r", Group: "g", Topics: []string{"a/0"}}
-	checkBytes(t, Problems, ProblemList{Problems: []host.Problem{problem}, Partial: true},
+	problem := health.Problem{Kind: "k", Severity: health.Error, Text: "t", Remedy: "r", Group: "g", Topics: []string{"a/0"}}
+	checkBytes(t, Problems, ProblemList{Problems: []health.Problem{problem}, Partial: true},
 		`51FA:`, `51FA:{"problems":[{"kind":"k","severity":"error","text":"t","remedy":"r","group":"g","topics":["a/0"]}],"partial":true}`)
 	checkBytes(t, Obstacles, []string{"a"}, `5264:`, `5264:["a"]`)
 	checkBytes(t, Latency, LatencyReport{Denied: true}, `5347:`, `5347:{"latency":{"window_ms":0,"requests":0,"mean_ms":0,"p99_ms":0,"sync_ms":0,`+

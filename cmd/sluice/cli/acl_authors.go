@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -33,10 +33,10 @@ func (s *jobSelection) register(cmd *cobra.Command) {
 func (s *jobSelection) byName() bool   { return len(s.topics)+len(s.groups)+len(s.mirrors) > 0 }
 func (s *jobSelection) byAuthor() bool { return len(s.principals) > 0 || s.noAuthor }
 
-func (s *jobSelection) matches(j authz.Job) bool {
-	names := map[authz.JobKind][]string{
-		authz.View: s.topics, authz.AckedRetention: s.topics, authz.DeadLetters: s.groups, authz.ShareFilter: s.groups, authz.Mirror: s.mirrors,
-		authz.SchemaFollowing: s.topics,
+func (s *jobSelection) matches(j authors.Job) bool {
+	names := map[authors.JobKind][]string{
+		authors.View: s.topics, authors.AckedRetention: s.topics, authors.DeadLetters: s.groups, authors.ShareFilter: s.groups, authors.Mirror: s.mirrors,
+		authors.SchemaFollowing: s.topics,
 	}
 	author := j.Author == "" && s.noAuthor || slices.ContainsFunc(s.principals, func(p string) bool {
 		group, isGroup := strings.CutPrefix(p, acl.GroupPrefix)
@@ -46,27 +46,27 @@ func (s *jobSelection) matches(j authz.Job) bool {
 }
 
 // withJobs passes the selected jobs to use. It then fails if a part of the jobs could not be listed.
-func (s *jobSelection) withJobs(ctx context.Context, c *client, q authz.JobQuery, use func([]authz.Job) error) error {
+func (s *jobSelection) withJobs(ctx context.Context, c *client, q authors.JobQuery, use func([]authors.Job) error) error {
 	report, err := access.Jobs(ctx, c.service(), q)
 	if err != nil {
 		return err
 	}
 
-	err = use(slices.DeleteFunc(report.Jobs, func(j authz.Job) bool { return !s.matches(j) }))
+	err = use(slices.DeleteFunc(report.Jobs, func(j authors.Job) bool { return !s.matches(j) }))
 	if report.Incomplete != "" {
 		return errors.Join(failf(exitUnreachable, "%s; try again", report.Incomplete), err)
 	}
 	return err
 }
 
-var jobListing = listing[authz.Job]{
-	name: func(j authz.Job) string { return j.Name }, untruncated: true,
-	columns: []column[authz.Job]{
-		{head: "KIND", cell: func(j authz.Job) string { return string(j.Kind) }},
-		{head: "NAME", cell: func(j authz.Job) string { return j.Name }},
-		{head: "AUTHOR", cell: func(j authz.Job) string { return cmp.Or(j.Author, "-") + authz.InGroups(j.Groups) }},
-		{head: "HOST", cell: func(j authz.Job) string { return cmp.Or(j.Host, "-") }, wide: true},
-		{head: "STATE", cell: func(j authz.Job) string {
+var jobListing = listing[authors.Job]{
+	name: func(j authors.Job) string { return j.Name }, untruncated: true,
+	columns: []column[authors.Job]{
+		{head: "KIND", cell: func(j authors.Job) string { return string(j.Kind) }},
+		{head: "NAME", cell: func(j authors.Job) string { return j.Name }},
+		{head: "AUTHOR", cell: func(j authors.Job) string { return cmp.Or(j.Author, "-") + authors.InGroups(j.Groups) }},
+		{head: "HOST", cell: func(j authors.Job) string { return cmp.Or(j.Host, "-") }, wide: true},
+		{head: "STATE", cell: func(j authors.Job) string {
 			if j.Stopped == "" {
 				return "running"
 			}
@@ -88,7 +88,7 @@ An author keeps the groups that it had when it set the work up.`,
   sluice acl authors --principal alice -o json`,
 		RunE: func(*cobra.Command, []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
-				return s.withJobs(ctx, c, authz.JobQuery{}, func(jobs []authz.Job) error { return show(e, form, jobListing, jobs) })
+				return s.withJobs(ctx, c, authors.JobQuery{}, func(jobs []authors.Job) error { return show(e, form, jobListing, jobs) })
 			})
 		},
 	}
@@ -113,7 +113,7 @@ may read the view. You need the permissions to set it up. If it would not run as
 				return usagef("give --topic, --group, --mirror, --principal or --no-author")
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
-				return s.withJobs(ctx, c, authz.JobQuery{AsCaller: true}, func(jobs []authz.Job) error { return e.takeOver(c, &s, jobs, dryRun) })
+				return s.withJobs(ctx, c, authors.JobQuery{AsCaller: true}, func(jobs []authors.Job) error { return e.takeOver(c, &s, jobs, dryRun) })
 			})
 		},
 	}
@@ -122,9 +122,9 @@ may read the view. You need the permissions to set it up. If it would not run as
 	return cmd
 }
 
-func (e *env) takeOver(c *client, s *jobSelection, jobs []authz.Job, dryRun bool) error {
+func (e *env) takeOver(c *client, s *jobSelection, jobs []authors.Job, dryRun bool) error {
 	for _, name := range slices.Concat(s.topics, s.groups, s.mirrors) {
-		if !slices.ContainsFunc(jobs, func(j authz.Job) bool { return j.Name == name }) {
+		if !slices.ContainsFunc(jobs, func(j authors.Job) bool { return j.Name == name }) {
 			return failf(exitNotFound, `nothing named %q matches; see "sluice acl authors"`, name)
 		}
 	}

@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -42,7 +43,7 @@ The exit status is 5 if an operation given with --operation is denied.`,
 }
 
 func (e *env) explainACLs(ctx context.Context, c *client, f *aclFlags, memberOf []string, form string) error {
-	type row = authz.Explanation
+	type row = aclwire.Explanation
 	var rows []row
 	var denied error
 	for _, r := range f.resources {
@@ -60,8 +61,8 @@ func (e *env) explainACLs(ctx context.Context, c *client, f *aclFlags, memberOf 
 			}
 		}
 	}
-	e.say("principal %s%s from %s", rows[0].Principal, authz.InGroups(rows[0].Groups), rows[0].Host)
-	said := make(map[authz.Job]bool)
+	e.say("principal %s%s from %s", rows[0].Principal, authors.InGroups(rows[0].Groups), rows[0].Host)
+	said := make(map[authors.Job]bool)
 	for _, x := range rows {
 		for _, j := range x.Jobs {
 			if !said[j] {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/kerberos"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/textfile"
 )
@@ -131,7 +132,7 @@ func (e *env) mechanisms(props properties, encrypted bool) ([]sasl.Mechanism, er
 		return []sasl.Mechanism{mechanism}, err
 	case kerberos.Mechanism:
 		return e.kerberosMechanisms(props, jaas.Options)
-	case authn.Plain, authn.ScramSHA256, authn.ScramSHA512:
+	case authn.Plain, scramkey.SHA256, scramkey.SHA512:
 	default:
 		return nil, usagef("SASL mechanism %s is not supported: use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER or GSSAPI", name)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/meta"
 )
@@ -56,7 +56,7 @@ func (e *env) passwordCommand(change *passwordChange, cmd *cobra.Command) *cobra
 		}
 		for i, name := range change.Mechanisms {
 			change.Mechanisms[i] = strings.ToUpper(name)
-			if _, ok := authn.ScramMechanism(change.Mechanisms[i]); !ok {
+			if _, ok := scramkey.Mechanism(change.Mechanisms[i]); !ok {
 				return usagef("invalid --mechanism %q: use SCRAM-SHA-256 or SCRAM-SHA-512", name)
 			}
 		}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"net"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -15,7 +15,7 @@ import (
 type apiNode struct{ n *Node }
 
 // Problems leaves out a controller that does not respond. The client sees that it is down.
-func (h apiNode) Problems(ctx context.Context, withControllers bool) []host.Problem {
+func (h apiNode) Problems(ctx context.Context, withControllers bool) []health.Problem {
 	if r := h.n.rehearsal.Load(); len(r.problems()) > 0 { // The operator may just have fixed them.
 		r.refresh(ctx, rehearsalPatience)
 	}

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -164,10 +164,10 @@ func (w *copyWatch) advance(histories map[newReplica]copyHistory) bool {
 	return growth < 0 || w.sinceEnd < copySamples
 }
 
-func (w *copyWatch) problems() (all []host.Problem) {
+func (w *copyWatch) problems() (all []health.Problem) {
 	for _, c := range load(&w.latest) {
 		if text, remedy := c.Trend.Warning(c.Throttle); text != "" {
-			all = append(all, host.Problem{
+			all = append(all, health.Problem{
 				Kind: "reassignment_behind", Text: text, Remedy: remedy, Topics: []string{fmt.Sprintf("%s/%d", c.Topic, c.Partition)},
 			})
 		}

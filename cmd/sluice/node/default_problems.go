@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -14,7 +14,7 @@ import (
 
 // defaultProblems reports the settings in this broker's file that the controller applies, and that another node does not
 // share. A setting that only the controllers have is no problem, because nobody relies on the broker's value then.
-func (n *Node) defaultProblems(img *meta.Image) (all []host.Problem) {
+func (n *Node) defaultProblems(img *meta.Image) (all []health.Problem) {
 	self, dynamic := n.controller.NodeID(), img.BrokerConfig("")
 	file := n.o.Static.ControllerDefaults()
 	for _, name := range slices.Sorted(maps.Keys(file)) {
@@ -24,7 +24,7 @@ func (n *Node) defaultProblems(img *meta.Image) (all []host.Problem) {
 		}
 
 		if name == config.ProtectionKey && own == "true" && len(img.Nodes()) > 1 && img.FeatureLevel() < feature.Level12 {
-			all = append(all, host.Problem{
+			all = append(all, health.Problem{
 				Kind:   "defaults_differ",
 				Text:   fmt.Sprintf("node %d has %s=true, which below feature level 12 applies only if the active controller has it too", self, name),
 				Remedy: fmt.Sprintf(`run "sluice cluster upgrade", or "sluice config set broker %s=true"`, name),
@@ -41,7 +41,7 @@ func (n *Node) defaultProblems(img *meta.Image) (all []host.Problem) {
 				theirs = strconv.Itoa(img.DefaultReplication(other.Defaults.Static()))
 			}
 			if theirs != own {
-				all = append(all, host.Problem{
+				all = append(all, health.Problem{
 					Kind:   "defaults_differ",
 					Text:   fmt.Sprintf("node %d has %s=%s, but node %d has %s", self, name, own, other.ID, theirs),
 					Remedy: "give all brokers and controllers the same value, and restart them",

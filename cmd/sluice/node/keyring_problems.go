@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // problems reports the certificates with which new connections fail, or will soon. Open connections outlive them.
-func (k *keyring) problems(node kafkaproto.NodeID) (all []host.Problem) {
+func (k *keyring) problems(node kafkaproto.NodeID) (all []health.Problem) {
 	for _, l := range k.all() {
 		where := fmt.Sprintf("listener %s on node %d", l.name, node)
 		if l.Failed() {
-			all = append(all, host.Problem{
+			all = append(all, health.Problem{
 				Kind: "certificate_reload_failed", Text: "the certificate files of " + where + " cannot be loaded, so the node would not start again",
 				Remedy: fmt.Sprintf("fix the files that the log of node %d names; the node reloads them", node),
 			})
@@ -27,7 +27,7 @@ func (k *keyring) problems(node kafkaproto.NodeID) (all []host.Problem) {
 		}
 		all = append(all, l.authorityProblems(where, expiry)...)
 		date := expiry.UTC().Format(time.RFC3339)
-		p := host.Problem{
+		p := health.Problem{
 			Kind:   "certificate_expired",
 			Text:   fmt.Sprintf("a certificate in the %s of %s expired at %s, so new connections fail", store, where, date),
 			Remedy: fmt.Sprintf("renew the %s of %s; the node reloads it without a restart", store, where),
@@ -48,7 +48,7 @@ func (k *keyring) problems(node kafkaproto.NodeID) (all []host.Problem) {
 
 // authorityProblems warns of the CAs that clients use, except for one whose expiry is reported already. An expired one
 // is no error, because its clients may have moved to another CA.
-func (l listenerKeys) authorityProblems(where string, reported time.Time) (all []host.Problem) {
+func (l listenerKeys) authorityProblems(where string, reported time.Time) (all []health.Problem) {
 	for _, ca := range l.UsedAuthorities() {
 		left := time.Until(ca.NotAfter)
 		if left >= expiryWarning || ca.NotAfter.Equal(reported) {
@@ -59,7 +59,7 @@ func (l listenerKeys) authorityProblems(where string, reported time.Time) (all [
 		if left <= 0 {
 			verb = "expired"
 		}
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: "certificate_expiring",
 			Text: fmt.Sprintf("CA %.200q in the truststore of %s %s at %s, after which its clients cannot connect",
 				ca.Subject, where, verb, ca.NotAfter.UTC().Format(time.RFC3339)),

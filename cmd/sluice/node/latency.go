@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
@@ -68,7 +68,7 @@ func (n *Node) roundTrips() (all []activity.RoundTrip) {
 }
 
 // problems states the severity, because a broker of an older release takes an unknown kind from a controller for an error.
-func (w *writeWatch) problems() (all []host.Problem) {
+func (w *writeWatch) problems() (all []health.Problem) {
 	l := w.latency()
 	if l.Slowed != nil && w.n.store.Stalled() == "" { // A stalled disk is no matter of load, and has its own problem.
 		all = append(all, w.slowedProblem(l.Slowed))
@@ -78,17 +78,17 @@ func (w *writeWatch) problems() (all []host.Problem) {
 		if c.Cores == 0 {
 			limit = "a CPU limit outside its container, such as that of an ECS task or a pod"
 		}
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind:     "cpu_throttled",
-			Severity: host.Warning,
+			Severity: health.Warning,
 			Text:     fmt.Sprintf("node %d is throttled by %s, which delays all requests", w.n.controller.NodeID(), limit),
 			Remedy:   "raise or remove the limit: --cpus in Docker, resources.limits.cpu in Kubernetes, or CPUQuota in systemd",
 		})
 	}
 	if w.n.broker.Engine.LostLeadershipToDisk() {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind:     "disk_slow",
-			Severity: host.Warning,
+			Severity: health.Warning,
 			Text:     fmt.Sprintf("node %d has given up leadership because its disk hung, or was much slower than those of its followers", w.n.controller.NodeID()),
 			Remedy: "check the device; with auto.leader.rebalance.enable, leadership returns once the node has kept up for a minute; " +
 				`"sluice partition leader" returns it earlier`,
@@ -105,15 +105,15 @@ func (w *writeWatch) problems() (all []host.Problem) {
 	}
 
 	took := wording.Millis(int64(l.DiskSyncMs))
-	return append(all, host.Problem{
+	return append(all, health.Problem{
 		Kind:     "disk_slow",
-		Severity: host.Warning,
+		Severity: health.Warning,
 		Text:     fmt.Sprintf("the disk of node %d is slow: a sync takes %s on average", w.n.controller.NodeID(), took),
 		Remedy:   remedy,
 	})
 }
 
-func (w *writeWatch) slowedProblem(s *activity.Slowdown) host.Problem {
+func (w *writeWatch) slowedProblem(s *activity.Slowdown) health.Problem {
 	cause, capacity := "to the rate of its disk", "use a faster volume or more brokers"
 	switch s.Cause {
 	case activity.ByReplication:
@@ -146,5 +146,5 @@ func (w *writeWatch) slowedProblem(s *activity.Slowdown) host.Problem {
 		remedy = "check the device, which is much slower than those of the followers; leadership is moving to them"
 	}
 
-	return host.Problem{Kind: "writes_slowed", Severity: host.Warning, Text: text, Topics: s.Topics, Remedy: remedy}
+	return health.Problem{Kind: "writes_slowed", Severity: health.Warning, Text: text, Topics: s.Topics, Remedy: remedy}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/web/sso"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -45,9 +45,9 @@ func (l *loginProviders) close() {
 }
 
 // problems leaves the errors to the log, because they can quote a URL with credentials.
-func (l *loginProviders) problems(node kafkaproto.NodeID, level feature.Level) (all []host.Problem) {
+func (l *loginProviders) problems(node kafkaproto.NodeID, level feature.Level) (all []health.Problem) {
 	add := func(kind, text, setting string) {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: kind, Text: fmt.Sprintf(text, node),
 			Remedy: fmt.Sprintf("check the identity provider and %s; the log of node %d has the error, and the node retries", setting, node),
 		})
@@ -60,12 +60,12 @@ func (l *loginProviders) problems(node kafkaproto.NodeID, level feature.Level) (
 		add("signing_keys_stale", "node %d fails to reload the OAuth signing keys, so it rejects the tokens of a new key", keysURL)
 	}
 	if err := l.listeners.RejectsNames(); err != nil && level < feature.Level8 {
-		all = append(all, host.Problem{
-			Kind: "logins_failing", Severity: host.Warning, Remedy: err.Error(),
+		all = append(all, health.Problem{
+			Kind: "logins_failing", Severity: health.Warning, Remedy: err.Error(),
 			Text: fmt.Sprintf(`node %d will reject the user names of OAuth tokens after "sluice cluster upgrade"`, node),
 		})
 	} else if err != nil {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: "logins_failing", Text: fmt.Sprintf("node %d rejects the user names of OAuth tokens", node), Remedy: err.Error(),
 		})
 	}

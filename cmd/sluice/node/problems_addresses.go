@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	views "github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -17,12 +17,12 @@ import (
 
 // sharedAddresses reports the addresses that this broker and another running one advertise for the same listener. A broker
 // that is down does not count, because its replacement often takes over its address.
-func (n *Node) sharedAddresses() []host.Problem {
+func (n *Node) sharedAddresses() []health.Problem {
 	img := n.controller.Image()
 	return sharedBy(img.Node(n.controller.NodeID()), n.config.Broker().Listeners, img.Brokers(), n.parts.Peers.Alive)
 }
 
-func sharedBy(self *meta.Node, listeners []config.Listener, brokers []*meta.Node, alive func(kafkaproto.NodeID) bool) (all []host.Problem) {
+func sharedBy(self *meta.Node, listeners []config.Listener, brokers []*meta.Node, alive func(kafkaproto.NodeID) bool) (all []health.Problem) {
 	if self == nil || !self.IsBroker() {
 		return nil
 	}
@@ -41,7 +41,7 @@ func sharedBy(self *meta.Node, listeners []config.Listener, brokers []*meta.Node
 		address := net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port)))
 		p := views.SharedAddress(address, ids)
 		if len(listeners) > 1 && config.Local(address) {
-			p.Severity = host.Warning // An extra listener at localhost serves local tools, or a forwarded port.
+			p.Severity = health.Warning // An extra listener at localhost serves local tools, or a forwarded port.
 		}
 		all = append(all, p)
 	}

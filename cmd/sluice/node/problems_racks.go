@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -14,12 +14,12 @@ import (
 const leaderRacksUnmet = "leader_racks_unmet"
 
 // leaderRackProblems returns the reasons why sluice.leader.racks does not have its effect. An outage is none of them.
-func (n *Node) leaderRackProblems(img *meta.Image) []host.Problem {
+func (n *Node) leaderRackProblems(img *meta.Image) []health.Problem {
 	if img.FeatureLevel() < feature.Level10 {
 		if n.o.Static.Get(config.LeaderRacksKey) == "" {
 			return nil
 		}
-		return []host.Problem{{
+		return []health.Problem{{
 			Kind: leaderRacksUnmet, Text: config.LeaderRacksKey + " has no effect below feature level 10",
 			Remedy: `run "sluice cluster upgrade"`,
 		}}
@@ -56,12 +56,12 @@ func (n *Node) leaderRackProblems(img *meta.Image) []host.Problem {
 		if !balances {
 			remedy = `run "sluice cluster rebalance --wait", because sluice.balancer.enable is false`
 		}
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: leaderRacksUnmet, Text: "replica assignments do not follow " + config.LeaderRacksKey, Topics: unordered, Remedy: remedy,
 		})
 	}
 	if len(kept) > 0 {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: leaderRacksUnmet, Text: "leaders do not return to the racks of " + config.LeaderRacksKey, Topics: kept,
 			Remedy: `run "sluice cluster rebalance --wait", because auto.leader.rebalance.enable is false`,
 		})
@@ -82,7 +82,7 @@ func (n *Node) keepsFromRack(img *meta.Image, t *meta.Topic, partition int32, ra
 }
 
 // unknownRacks returns a problem for each rack without a registered broker. Without topics, the racks are the default.
-func unknownRacks(img *meta.Image, racks, topics []string) (all []host.Problem) {
+func unknownRacks(img *meta.Image, racks, topics []string) (all []health.Problem) {
 	setting, command := config.LeaderRacksKey, "sluice config set topic TOPIC"
 	if topics == nil {
 		setting, command = "the default "+setting, "sluice config set broker"
@@ -92,7 +92,7 @@ func unknownRacks(img *meta.Image, racks, topics []string) (all []host.Problem) 
 		if slices.ContainsFunc(img.Nodes(), func(b *meta.Node) bool { return b.IsBroker() && b.Rack == rack }) {
 			continue
 		}
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: "leader_rack_unknown", Text: fmt.Sprintf("no broker is in rack %q, which %s lists", rack, setting), Topics: topics,
 			Remedy: fmt.Sprintf(`run "%s %s=RACK,..." with racks from "sluice cluster status", or set broker.rack`, command, config.LeaderRacksKey),
 		})

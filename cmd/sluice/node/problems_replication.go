@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
-	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	views "github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 )
 
 // replicationProblems returns what this node sees of the other nodes and of the partitions.
-func (n *Node) replicationProblems() []host.Problem {
+func (n *Node) replicationProblems() []health.Problem {
 	img, self := n.controller.Image(), n.controller.NodeID()
 	seen := views.NewNodeView(img, self, n.broker.Hears, n.controller.Verdict())
 	if n.cluster != nil && !n.reachesController() {
@@ -31,7 +31,7 @@ func (n *Node) replicationProblems() []host.Problem {
 				seen.Add("replica_unusable", fmt.Sprintf("broker %d has offline replicas", self), p.String())
 			}
 
-			state := calls.ReplicaStateOf(img, t, i, n.config, n.engine, self)
+			state := host.ReplicaStateOf(img, t, i, n.config, n.engine, self)
 			if v.Opening { // Its leader has no verdict before the followers respond.
 				state.CaughtUp = v.InSync
 			}

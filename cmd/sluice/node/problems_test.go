@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -66,7 +66,7 @@ func (n faultyNode) Problem(kind string) (cleared func()) {
 		n.t.Helper()
 		for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 			all := n.allProblems(true)
-			if slices.ContainsFunc(all, func(p host.Problem) bool { return p.Kind == kind }) == want {
+			if slices.ContainsFunc(all, func(p health.Problem) bool { return p.Kind == kind }) == want {
 				return
 			}
 			if time.Now().After(deadline) {

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -26,7 +26,7 @@ type progressWatch struct {
 	tasks  *task.Group
 
 	since atomic.Pointer[map[heldOffset]time.Duration] // monotonic
-	list  atomic.Pointer[[]host.Problem]
+	list  atomic.Pointer[[]health.Problem]
 
 	copies copyWatch
 }
@@ -72,7 +72,7 @@ func (n *Node) watchProgress() {
 	n.progress.Store(w)
 	w.tasks.Loop(func(context.Context) time.Duration {
 		w.sample()
-		w.list.Store(new(host.Merge(append(n.problems(), n.queueProblems()...))))
+		w.list.Store(new(health.Merge(append(n.problems(), n.queueProblems()...))))
 		return progressInterval
 	})(0)
 	w.tasks.Loop(func(context.Context) time.Duration { // It reads segments, so a stalled disk would stop the loop that reports it.
@@ -114,13 +114,13 @@ func (w *progressWatch) sample() {
 	w.since.Store(&since)
 }
 
-func (w *progressWatch) problems(img *meta.Image) (all []host.Problem) {
+func (w *progressWatch) problems(img *meta.Image) (all []health.Problem) {
 	for h, since := range load(&w.since) {
 		age, tp := w.clock.Steady()-since, h.partition.TP()
 		if age < stalledAfter || !h.partition.Leadership().Leading || w.engine.ByID(h.partition.ID()) != h.partition || !h.holds() {
 			continue
 		}
-		p := host.Problem{
+		p := health.Problem{
 			Kind: "commit_stalled", Text: "written records are not committed, so producers and consumers wait",
 			Remedy: "check that a majority of the replicas is running, connected and able to write to its disks",
 		}
@@ -130,7 +130,7 @@ func (w *progressWatch) problems(img *meta.Image) (all []host.Problem) {
 		}
 		transaction := h.cause == heldByTransaction
 		if transaction {
-			p = host.Problem{
+			p = health.Problem{
 				Kind: "transaction_open", Text: "read_committed consumers wait for an open transaction",
 				Remedy: `find it with "sluice txn list"; if its producer is gone, end it with "sluice txn abort ID", or with ` +
 					`"sluice txn complete" if it is prepared`,
@@ -150,7 +150,7 @@ func (w *progressWatch) problems(img *meta.Image) (all []host.Problem) {
 }
 
 // recent returns the node's problems as of the last sample.
-func (w *progressWatch) recent() []host.Problem { return load(&w.list) }
+func (w *progressWatch) recent() []health.Problem { return load(&w.list) }
 
 func load[T any](p *atomic.Pointer[T]) (value T) {
 	if stored := p.Load(); stored != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -38,7 +38,7 @@ type rehearsal struct {
 	n     *Node
 	tasks *task.Group
 	wake  func(within time.Duration)
-	last  atomic.Pointer[[]host.Problem]
+	last  atomic.Pointer[[]health.Problem]
 	next  atomic.Pointer[chan struct{}] // closed at the end of the next rehearsal that begins
 	asked atomic.Bool                   // for the next rehearsal
 	late  atomic.Pointer[lateRehearsal] // nil if the last request got its result in time
@@ -71,7 +71,7 @@ func (r *rehearsal) close() {
 }
 
 // problems returns the last result.
-func (r *rehearsal) problems() []host.Problem {
+func (r *rehearsal) problems() []health.Problem {
 	if r == nil {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (r *rehearsal) run(ctx context.Context) time.Duration {
 	return rehearseEvery
 }
 
-func (r *rehearsal) try(ctx context.Context) []host.Problem {
+func (r *rehearsal) try(ctx context.Context) []health.Problem {
 	n := r.n
 	settings, objections := r.read()
 	objections = slices.DeleteFunc(objections, func(text string) bool { return slices.Contains(r.tolerated, text) })
@@ -138,10 +138,10 @@ func (r *rehearsal) try(ctx context.Context) []host.Problem {
 		n.o.Logger.Error("this node would not start again with its configuration, files and identity provider; fix that before a restart",
 			"error", cause)
 	}
-	var all []host.Problem
+	var all []health.Problem
 	if r.logged = cause; cause != "" { // The cause can quote a password, so only the log has it.
 		id := n.controller.NodeID()
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: "restart_would_fail", Text: fmt.Sprintf("node %d would not start again with its files and identity provider as they are now", id),
 			Remedy: fmt.Sprintf(`fix what the log of node %d names, or "sluice config lint" there`, id),
 		})
@@ -195,7 +195,7 @@ func (r *rehearsal) loadKeys(ctx context.Context, settings *config.Resolver) (ob
 	return objections
 }
 
-func (r *rehearsal) handshakes(ctx context.Context, settings *config.Resolver) (all []host.Problem) {
+func (r *rehearsal) handshakes(ctx context.Context, settings *config.Resolver) (all []health.Problem) {
 	n, img, self, static := r.n, r.n.controller.Image(), r.n.controller.NodeID(), settings.Static()
 	restarted := r.restarted(settings)
 	restarted.keys = newKeyring(restarted.config, restarted.o.Logger)
@@ -215,7 +215,7 @@ func (r *rehearsal) handshakes(ctx context.Context, settings *config.Resolver) (
 	task.Parallel(ctx, len(peers), func(i int) { errs[i] = n.cluster.tcp.Rehearse(ctx, o, peers[i].ID, peers[i].Peer) })
 	for i, err := range errs {
 		if err != nil {
-			all = append(all, host.Problem{
+			all = append(all, health.Problem{
 				Kind: "peer_handshake_failed",
 				Text: fmt.Sprintf("node %d cannot open a new connection to node %d, so neither could rejoin after a restart (%.500s)",
 					self, peers[i].ID, err),

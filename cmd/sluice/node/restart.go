@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -112,7 +113,7 @@ type standing struct {
 	Stops  some `json:"stops"`  // they would take no writes without it
 	Always some `json:"always"` // likewise, whatever the other replicas have
 	// Problems are those of the responding node that can block a restart, or all of a dedicated controller, which no client asks.
-	Problems []host.Problem `json:"problems,omitempty"`
+	Problems []health.Problem `json:"problems,omitempty"`
 	// Unready names the checks of its /readyz that fail.
 	Unready []string `json:"unready,omitempty"`
 	// Rehearsing is true if the node was asked about its own restart, and has no result yet.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -26,9 +27,9 @@ func (n *Node) standing(node kafkaproto.NodeID) standing {
 	return s
 }
 
-func (n *Node) ownState() (problems []host.Problem, unready []string) {
+func (n *Node) ownState() (problems []health.Problem, unready []string) {
 	if problems = n.connectionProblems(); n.o.Static.IsDedicatedController() {
-		problems = host.Merge(append(problems, n.problems()...))
+		problems = health.Merge(append(problems, n.problems()...))
 	} else if n.controller.Image().Restoring() {
 		problems = append(problems, restoreRunning)
 	}
@@ -68,10 +69,10 @@ func judge(restarting kafkaproto.NodeID, nodes []host.Result[standing]) (g gate)
 			g.reasons = append(g.reasons, fmt.Sprintf("node %d does not respond", r.Node))
 		}
 		for _, p := range r.Value.Problems {
-			switch blocks, text := host.KindOf(p.Kind).Blocks, p.String()+"; "+p.Remedy; {
-			case blocks == host.AnyRestart:
+			switch blocks, text := health.KindOf(p.Kind).Blocks, p.String()+"; "+p.Remedy; {
+			case blocks == health.AnyRestart:
 				g.reasons = append(g.reasons, text)
-			case blocks == host.OwnRestart && (restarting == r.Node || restarting == everyNode):
+			case blocks == health.OwnRestart && (restarting == r.Node || restarting == everyNode):
 				g.own = append(g.own, text)
 			}
 		}

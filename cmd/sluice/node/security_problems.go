@@ -7,15 +7,15 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // groupsProblem reports a node that ignores the groups of a token, although its settings or the ACLs rely on them.
-func (n *Node) groupsProblem(nodes authz.Nodes) (p host.Problem, found bool) {
-	p = host.Problem{Kind: "groups_unused"}
+func (n *Node) groupsProblem(nodes authz.Nodes) (p health.Problem, found bool) {
+	p = health.Problem{Kind: "groups_unused"}
 	reads, ignores := n.authn.ReadsGroups()
 	hasLogin := n.o.Static.Get("sluice.console.oidc.issuer") != ""
 	loginClaim, _, own := n.o.Static.Lookup("sluice.console.oidc.groups.claim")
@@ -37,11 +37,11 @@ func (n *Node) authorizers() authz.Nodes {
 }
 
 // securityProblems reports where this node admits more than the other nodes, or more than it is meant to in the end.
-func (n *Node) securityProblems() (all []host.Problem) {
+func (n *Node) securityProblems() (all []health.Problem) {
 	nodes := n.authorizers()
-	add := func(p host.Problem) { all = append(all, p) }
+	add := func(p health.Problem) { all = append(all, p) }
 	if n.cluster != nil && n.o.Static.Get(previousPeerKey) != "" {
-		add(host.Problem{
+		add(health.Problem{
 			Kind:   "previous_peer_security",
 			Text:   fmt.Sprintf("node %d still accepts peers with the previous security settings", nodes.Self),
 			Remedy: "once every node has the new settings, remove " + previousPeerKey + " with a rolling restart",
@@ -52,13 +52,13 @@ func (n *Node) securityProblems() (all []host.Problem) {
 		add(p)
 	}
 	if nodes.Unenforced() {
-		add(host.Problem{
+		add(health.Problem{
 			Kind:   "authorizer_missing",
 			Text:   fmt.Sprintf("%v on node %d, so it serves only the other nodes' super users", authz.ErrUnenforced, nodes.Self),
 			Remedy: authz.UnenforcedRemedy(config.AuthorizerKey) + "; then restart the node",
 		})
 	} else if !own.Enabled && nodes.Lacking() {
-		add(host.Problem{
+		add(health.Problem{
 			Kind: "authorizer_missing", Text: nodes.WhyLacking() + ", so it enforces no ACLs",
 			Remedy: fmt.Sprintf("give node %d the authorizer.class.name and super.users of the other nodes, and restart it; "+
 				"to turn ACLs off, set an empty authorizer.class.name on all nodes and finalize any upgrade", nodes.Self),
@@ -69,11 +69,11 @@ func (n *Node) securityProblems() (all []host.Problem) {
 		if !own.Enabled || theirs == nil || other.ID == nodes.Self {
 			continue
 		}
-		p := host.Problem{Kind: "authorizer_differs", Remedy: "give all nodes the same super.users and allow.everyone.if.no.acl.found, and restart them"}
+		p := health.Problem{Kind: "authorizer_differs", Remedy: "give all nodes the same super.users and allow.everyone.if.no.acl.found, and restart them"}
 		if own.AllowIfNoACL && !theirs.AllowIfNoACL {
-			p.Severity, p.Text = host.Error, fmt.Sprintf("node %d has allow.everyone.if.no.acl.found=true, but node %d does not", nodes.Self, other.ID)
+			p.Severity, p.Text = health.Error, fmt.Sprintf("node %d has allow.everyone.if.no.acl.found=true, but node %d does not", nodes.Self, other.ID)
 		} else if slices.ContainsFunc(own.SuperUsers, func(user string) bool { return !slices.Contains(theirs.SuperUsers, user) }) {
-			p.Severity, p.Text = host.Warning, fmt.Sprintf("node %d has a super user that node %d lacks, who therefore needs ACLs to "+
+			p.Severity, p.Text = health.Warning, fmt.Sprintf("node %d has a super user that node %d lacks, who therefore needs ACLs to "+
 				"administer the cluster", nodes.Self, other.ID)
 		} else {
 			continue

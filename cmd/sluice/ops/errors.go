@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/throttle"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 	"github.com/sluicelog/sluice/controller/config"
@@ -42,7 +42,7 @@ func (k Kind) Status() int {
 // StatusOf returns the HTTP status for an error. A request that a broker rejects permanently is a bad request.
 func StatusOf(err error) int {
 	switch kind, code := KindOf(err), CodeOf(err); {
-	case kind == Unavailable && code == kerr.ThrottlingQuotaExceeded, code == kerr.PolicyViolation && strings.Contains(err.Error(), throttle.Exceeded):
+	case kind == Unavailable && code == kerr.ThrottlingQuotaExceeded, code == kerr.PolicyViolation && strings.Contains(err.Error(), calls.QuotaExceeded):
 		return http.StatusTooManyRequests
 	case kind != Failed:
 		return kind.Status()

@@ -3,7 +3,7 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -25,7 +25,7 @@ func (b *Broker) createTopics(r *Request) {
 	named := r.namedAuthors()
 	for i := range req.Topics {
 		cmd.Topics = append(cmd.Topics, newTopic(&req.Topics[i]))
-		cmd.Topics[i].Author = named.of(feature.Level6, req.Topics[i].Topic, authz.View, authz.AckedRetention)
+		cmd.Topics[i].Author = named.of(feature.Level6, req.Topics[i].Topic, authors.View, authors.AckedRetention)
 	}
 	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		resp := kmsg.NewPtrCreateTopicsResponse()

@@ -9,6 +9,8 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -17,7 +19,7 @@ import (
 var errNoAuthorizer = kafkaproto.Faultf(kerr.SecurityDisabled, "No Authorizer is configured on the broker: set authorizer.class.name.")
 
 // describeACLs handles key 29, versions 0 to 3. It returns the ACLs that match a filter, grouped by resource
-// pattern, or serves authz.ExplainTag or authz.JobsTag if the request has one. ACL: Describe Cluster.
+// pattern, or serves calls.Explain or calls.Jobs if the request has one. ACL: Describe Cluster.
 func (b *Broker) describeACLs(r *Request) {
 	req := r.Body.(*kmsg.DescribeACLsRequest)
 	filter := acl.Filter{
@@ -47,7 +49,7 @@ func describedACLs(bindings []acl.Binding) kmsg.Response {
 	resp := &kmsg.DescribeACLsResponse{ErrorMessage: new("")}
 	var last *kmsg.DescribeACLsResponseResource
 	for _, binding := range bindings {
-		c := authz.Creation(binding)
+		c := aclwire.Creation(binding)
 		if last == nil || last.ResourceType != c.ResourceType || last.ResourceName != c.ResourceName ||
 			last.ResourcePatternType != c.ResourcePatternType {
 			last = appendNew(&resp.Resources)
@@ -96,13 +98,13 @@ func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 		}
 	}
 	d := b.Authorizer.Decide(actor, f.Operation, resource)
-	x := authz.Explanation{
+	x := aclwire.Explanation{
 		Allowed: d.Allowed, Principal: actor.Principal.String(), Groups: actor.Principal.Groups(), Host: actor.Addr.Unmap().String(),
 		Operation: f.Operation.String(), Resource: resource.String(), Reason: d.Reason, Rule: d.Rule(),
 	}
 	if img := b.Controller.Image(); d.Allowed && f.Operation == acl.Read && f.Type == acl.TypeTopic {
 		if stop := b.viewStop(img, img.Topic(resource.Name)); stop != nil {
-			x.Allowed, x.Reason, x.Rule = false, authz.StoppedView, "the view is stopped: "+stop.Error()
+			x.Allowed, x.Reason, x.Rule = false, aclwire.StoppedView, "the view is stopped: "+stop.Error()
 		}
 	}
 	if d.Reason == acl.Blocked {
@@ -110,7 +112,7 @@ func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 			x.Rule += ", copied by mirror " + mirror
 		}
 	}
-	b.surveyJobs(r, authz.JobQuery{MetadataOnly: f.Operation != acl.Read}, func(s *authz.Survey, _ error) { // the decision stands without the copies
+	b.surveyJobs(r, authors.JobQuery{MetadataOnly: f.Operation != acl.Read}, func(s *authz.Survey, _ error) { // the decision stands without the copies
 		x.Jobs = s.Using(f.Operation, resource)
 		r.Respond(taggedACLsResponse(calls.Explain, x))
 	})

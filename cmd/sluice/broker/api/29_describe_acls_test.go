@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -20,7 +20,7 @@ func TestDescribeACLsGroupsByPattern(t *testing.T) {
 	if got := ask[*kmsg.DescribeACLsResponse](c, req, 3).Resources; len(got) != 2 || len(got[0].ACLs) != 2 || len(got[1].ACLs) != 1 {
 		t.Errorf("got %+v", got)
 	}
-	req.UnknownTags.Set(authz.ExplainTag, nil)
+	req.UnknownTags.Set(aclwire.ExplainTag, nil)
 	wantCode(t, "explain without a resource", ask[*kmsg.DescribeACLsResponse](c, req, 3).ErrorCode, kerr.InvalidRequest)
 	req.ResourceType = 99
 	wantCode(t, "unknown type", ask[*kmsg.DescribeACLsResponse](c, req, 1).ErrorCode, kerr.InvalidRequest)

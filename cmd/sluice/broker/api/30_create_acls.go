@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -18,7 +19,7 @@ func (b *Broker) createACLs(r *Request) {
 	req := r.Body.(*kmsg.CreateACLsRequest)
 	var all, admitted []acl.Binding
 	for _, c := range req.Creations {
-		all = append(all, authz.BindingOf(c))
+		all = append(all, aclwire.BindingOf(c))
 	}
 	rejections := b.Authorizer.CheckNew(b.Controller.Image(), r.Info().principal(), all...)
 	for i, err := range rejections {

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
@@ -15,7 +15,7 @@ func TestCreatedACLAppliesToTheNextRequest(t *testing.T) {
 	r := authorizerRig(t, true)
 	topic, c := r.create("t", 1), r.dial()
 	wantCode(t, "no ACL", c.produceOne(topic, 1, recordsOf(batch.BuilderOptions{}, 1), 9).ErrorCode, nil)
-	req := &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{}, authz.Creation(anonymousACL(acl.Read, acl.Topic("t")))}}
+	req := &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{}, aclwire.Creation(anonymousACL(acl.Read, acl.Topic("t")))}}
 	results := ask[*kmsg.CreateACLsResponse](c, req, 3).Results
 	wantCode(t, "invalid ACL", results[0].ErrorCode, kerr.InvalidRequest)
 	wantCode(t, "valid ACL", results[1].ErrorCode, nil)

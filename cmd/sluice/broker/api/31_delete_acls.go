@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -38,7 +38,7 @@ func (b *Broker) deleteACLs(r *Request) {
 func deletedACLs(deleted meta.DeletedACLs) kmsg.DeleteACLsResponseResult {
 	row := kmsg.DeleteACLsResponseResult{ErrorCode: kafkaproto.Code(deleted.Err), ErrorMessage: kafkaproto.Message(deleted.Err)}
 	for _, binding := range deleted.Bindings {
-		c := authz.Creation(binding)
+		c := aclwire.Creation(binding)
 		row.MatchingACLs = append(row.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
 			ResourceType: c.ResourceType, ResourceName: c.ResourceName, ResourcePatternType: c.ResourcePatternType,
 			Principal: c.Principal, Host: c.Host, Operation: c.Operation, PermissionType: c.PermissionType,

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -15,7 +15,7 @@ func TestDeletedACLAppliesToTheNextRequest(t *testing.T) {
 	binding, c := anonymousACL(acl.Alter, acl.Cluster()), r.dial()
 	r.addACLs(binding)
 	req := &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}}}
-	if got := ask[*kmsg.DeleteACLsResponse](c, req, 3).Results[0].MatchingACLs; len(got) != 1 || authz.DeletedBinding(got[0]) != binding {
+	if got := ask[*kmsg.DeleteACLsResponse](c, req, 3).Results[0].MatchingACLs; len(got) != 1 || aclwire.DeletedBinding(got[0]) != binding {
 		t.Errorf("deleted %+v", got)
 	}
 	wantCode(t, "second request", ask[*kmsg.DeleteACLsResponse](c, req, 3).Results[0].ErrorCode, kerr.ClusterAuthorizationFailed)

@@ -4,9 +4,9 @@ import (
 	"net"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -23,7 +23,7 @@ func (r *Request) actor() audit.Actor {
 		a.Addr = tcp.AddrPort().Addr()
 	}
 	if identity := r.Info().login.identity.Load(); identity != nil {
-		a.Scram = identity.TokenID == "" && (identity.Mechanism == authn.ScramSHA256 || identity.Mechanism == authn.ScramSHA512)
+		a.Scram = identity.TokenID == "" && (identity.Mechanism == scramkey.SHA256 || identity.Mechanism == scramkey.SHA512)
 		a.Requester, a.Renewers = identity.Requester, identity.Renewers
 	}
 	if r.row != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -32,7 +33,7 @@ const maxNamedBytes = 64 << 10
 // namedAuthors is the value of calls.Authors.
 type namedAuthors struct {
 	r    *Request
-	jobs []authz.Job
+	jobs []authors.Job
 	err  error
 }
 
@@ -51,7 +52,7 @@ func (r *Request) namedAuthors() namedAuthors {
 	} else if size <= maxNamedBytes {
 		n.jobs, n.err = calls.Authors.Query(tags)
 	}
-	if n.err != nil || n.jobs == nil || slices.ContainsFunc(n.jobs, func(j authz.Job) bool {
+	if n.err != nil || n.jobs == nil || slices.ContainsFunc(n.jobs, func(j authors.Job) bool {
 		_, invalid := netip.ParseAddr(j.Host)
 		return !strings.Contains(j.Author, ":") || invalid != nil && j.Host != ""
 	}) {
@@ -78,9 +79,9 @@ func (n namedAuthors) check() error {
 }
 
 // of returns the named author of a job, or else Request.author. A broker without an authorizer records a named author too.
-func (n namedAuthors) of(needed feature.Level, name string, kinds ...authz.JobKind) *meta.Author {
+func (n namedAuthors) of(needed feature.Level, name string, kinds ...authors.JobKind) *meta.Author {
 	img := n.r.broker.Controller.Image()
-	i := slices.IndexFunc(n.jobs, func(j authz.Job) bool { return j.Name == name && slices.Contains(kinds, j.Kind) })
+	i := slices.IndexFunc(n.jobs, func(j authors.Job) bool { return j.Name == name && slices.Contains(kinds, j.Kind) })
 	if i >= 0 && img.FeatureLevel() >= needed && n.r.permits(acl.Alter, acl.Cluster()) {
 		return n.jobs[i].Recorded(img)
 	}
@@ -114,13 +115,13 @@ func (r *Request) recordAuthors(resources []meta.AlterResource) {
 			return slices.ContainsFunc(res.Ops, func(op meta.AlterOp) bool { return op.Op != meta.OpDelete && startsJob(target, op.Name, op.Value) })
 		}
 		if res.Type == meta.ResourceGroup && r.setsFilter(res) {
-			resources[i].Author = named.of(feature.Level6, res.Name, authz.ShareFilter)
+			resources[i].Author = named.of(feature.Level6, res.Name, authors.ShareFilter)
 		}
 		switch {
 		case res.Type == meta.ResourceGroup && starts(acl.TypeGroup):
-			resources[i].DeadLetterAuthor = named.of(feature.Level5, res.Name, authz.DeadLetters)
+			resources[i].DeadLetterAuthor = named.of(feature.Level5, res.Name, authors.DeadLetters)
 		case res.Type == meta.ResourceTopic && starts(acl.TypeTopic):
-			resources[i].Author = named.of(feature.Level6, res.Name, authz.View, authz.AckedRetention)
+			resources[i].Author = named.of(feature.Level6, res.Name, authors.View, authors.AckedRetention)
 		case res.Type == meta.ResourceBroker && starts(acl.TypeCluster):
 			resources[i].Author = r.author(feature.Level7)
 		}
@@ -168,7 +169,7 @@ func (r *Request) checkView(op acl.Operation, id kafkaproto.TopicID) error {
 	return errViewStopped
 }
 
-var errViewStopped = kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "The view is stopped, because its author may not read its source: %s.", authz.Remedy)
+var errViewStopped = kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "The view is stopped, because its author may not read its source: %s.", authors.Remedy)
 
 // checkViewOffsets keeps the offsets of a stopped view, which reveal its matches, from clients that cannot read the source.
 // The error is not a denial, on which some admin clients discard the offsets of all other topics.

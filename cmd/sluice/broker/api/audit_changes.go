@@ -12,8 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
@@ -223,7 +224,7 @@ func auditIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsR
 func (n namedAuthors) audit(name string, record func(detail string)) {
 	for _, j := range n.jobs {
 		if j.Name == name {
-			record(fmt.Sprintf("author %.300q of %.20s%.1000s", j.Author, j.Kind, authz.InGroups(j.Groups)))
+			record(fmt.Sprintf("author %.300q of %.20s%.1000s", j.Author, j.Kind, authors.InGroups(j.Groups)))
 		}
 	}
 }
@@ -299,7 +300,7 @@ func auditFeatures(r *Request, req *kmsg.UpdateFeaturesRequest, resp *kmsg.Updat
 
 func auditCreateACLs(r *Request, req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse) {
 	for i, c := range req.Creations {
-		r.changedACL(authz.BindingOf(c), resp.Results[i].ErrorCode)
+		r.changedACL(aclwire.BindingOf(c), resp.Results[i].ErrorCode)
 	}
 }
 
@@ -309,7 +310,7 @@ func auditDeleteACLs(r *Request, _ kmsg.Request, resp *kmsg.DeleteACLsResponse) 
 			r.changed(acl.Cluster(), row.ErrorCode, "filter %d", i)
 		}
 		for _, m := range row.MatchingACLs {
-			r.changedACL(authz.DeletedBinding(m), m.ErrorCode)
+			r.changedACL(aclwire.DeletedBinding(m), m.ErrorCode)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/throttle"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/remoteadmin"
@@ -56,10 +56,10 @@ type Broker struct {
 	// Advertise gives the address that a client on this connection reaches the broker at.
 	Advertise func(c *server.Conn) (host string, port int32)
 
-	Authorizer *authz.Authorizer // nil if ACLs are not enforced
-	Lease      *authz.Lease      // nil unless sluice.security.max.staleness.ms is set in a cluster
-	Audit      *audit.Log        // may be nil
-	Uses       *uses.Recorder    // nil without a client history
+	Authorizer *authz.Authorizer       // nil if ACLs are not enforced
+	Lease      *authz.Lease            // nil unless sluice.security.max.staleness.ms is set in a cluster
+	Audit      *audit.Log              // may be nil
+	Uses       *clienthistory.Recorder // nil without a client history
 
 	// Authn verifies credentials. If it is nil, SASL listeners reject every login.
 	Authn *authn.Service

@@ -8,8 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
@@ -20,7 +21,7 @@ import (
 type connHistory struct {
 	client    uses.Client // what cannot change while the connection lasts
 	delegated bool
-	cache     uses.Cache
+	cache     clienthistory.Cache
 }
 
 func (h *connHistory) open(c *server.Conn) {
@@ -145,9 +146,9 @@ func (r *Request) shareObserver() func(kafkaproto.TopicID) error {
 
 func (r *Request) noteLookup(q records.Query, answer *records.Answer, result error) {
 	id, _ := kafkaproto.ParseTopicID(q.TopicID) // An invalid id belongs to no topic.
-	what := uses.Read(q.Topic, kafkaproto.TopicID{})
+	what := clienthistory.Read(q.Topic, kafkaproto.TopicID{})
 	if t, err := r.broker.topic(q.Topic, id, q.Topic == ""); err == nil {
-		what = uses.Read(t.Name, t.ID)
+		what = clienthistory.Read(t.Name, t.ID)
 	}
 	if errors.Is(result, kerr.TopicAuthorizationFailed) {
 		what.Denied = true

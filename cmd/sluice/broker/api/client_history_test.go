@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -79,8 +80,8 @@ func TestIdleFetchSessionKeepsItsTopicsUsed(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	c := newTailingConsumer(r, 2, 1)
 	r.broker.Uses.Close()
-	r.broker.Uses = uses.Open(uses.Options{
-		Clock: r.broker.Clock, Logger: r.broker.Log, FS: r.fs, Dir: "/", Image: r.broker.Controller.Image, LimitBytes: uses.MaxBytes,
+	r.broker.Uses = clienthistory.Open(clienthistory.Options{
+		Clock: r.broker.Clock, Logger: r.broker.Log, FS: r.fs, Dir: "/", Image: r.broker.Controller.Image, LimitBytes: clienthistory.MaxBytes,
 	})
 	c.c = r.dial()
 

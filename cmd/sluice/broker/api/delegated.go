@@ -2,7 +2,7 @@ package api
 
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -83,7 +83,7 @@ func (f *failures) forget(r request) {
 	}
 }
 
-func (f *failures) problems(now time.Duration) (all []host.Problem) {
+func (f *failures) problems(now time.Duration) (all []health.Problem) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.sweep(now)
@@ -95,7 +95,7 @@ func (f *failures) problems(now time.Duration) (all []host.Problem) {
 	return all
 }
 
-func (r request) problem(err error) host.Problem {
+func (r request) problem(err error) health.Problem {
 	cause := *kafkaproto.Message(err)
 	if _, described := errors.AsType[*kafkaproto.Fault](err); !described {
 		cause = strings.ReplaceAll(err.Error(), "\n", ": ")
@@ -103,7 +103,7 @@ func (r request) problem(err error) host.Problem {
 	if r.key == kmsg.ShareFetch {
 		return calls.Stuck{Group: r.group, Topic: r.tp.Topic, Partition: r.tp.Partition, Cause: share.Stalled, Detail: cause}.Problem()
 	}
-	p := host.Problem{
+	p := health.Problem{
 		Kind: "writes_failing", Text: fmt.Sprintf("producers cannot write (%s)", cause),
 		Remedy: "fix the disk or the limit that the error names, on the leader; writes resume automatically",
 		Topics: []string{fmt.Sprintf("%s/%d", r.tp.Topic, r.tp.Partition)},
@@ -118,7 +118,7 @@ func (r request) problem(err error) host.Problem {
 
 // FailingRequests returns a problem for each partition whose producers, consumers or queue keep getting the broker's errors,
 // and for each limit that a user has reached.
-func (b *Broker) FailingRequests() []host.Problem {
+func (b *Broker) FailingRequests() []health.Problem {
 	return append(b.failures.problems(b.Clock.Steady()), b.rejections.problems(b.Clock.Steady(), b.Config.Layers())...)
 }
 

@@ -11,23 +11,24 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
-// reportJobs responds to a DescribeAcls request that has authz.JobsTag.
+// reportJobs responds to a DescribeAcls request that has calls.Jobs.
 func (b *Broker) reportJobs(r *Request, tags *kmsg.Tags) {
-	q, err := authz.JobQuery{}, calls.ErrAbsent
-	if calls.Jobs.Size(tags) <= authz.MaxJobQueryBytes {
+	q, err := authors.JobQuery{}, calls.ErrAbsent
+	if calls.Jobs.Size(tags) <= authors.MaxJobQueryBytes {
 		q, err = calls.Jobs.Query(tags)
 	}
 	if err != nil {
-		r.Respond(r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "The query for jobs must be JSON of at most %d bytes.", authz.MaxJobQueryBytes)))
+		r.Respond(r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "The query for jobs must be JSON of at most %d bytes.", authors.MaxJobQueryBytes)))
 		return
 	}
 	img := b.Controller.Image()
-	report := authz.JobReport{MirroredBlocks: authz.MirroredBlocks(img)}
+	report := authors.JobReport{MirroredBlocks: authz.MirroredBlocks(img)}
 	respond := func(s *authz.Survey, err error) {
 		report.Jobs = s.Jobs()
 		if err != nil {
@@ -57,14 +58,14 @@ func (b *Broker) reportJobs(r *Request, tags *kmsg.Tags) {
 
 // storedAuthors is the error of a broker without an authorizer. It lists the jobs that have authors, for exports and mirrors.
 func (b *Broker) storedAuthors(r *Request) kmsg.Response {
-	resp, jobs := r.rejection(errNoAuthorizer), b.Authorizer.Survey(b.Controller.Image(), authz.JobQuery{}, nil).Jobs()
-	report := authz.JobReport{Jobs: slices.DeleteFunc(jobs, func(j authz.Job) bool { return j.Author == "" })}
+	resp, jobs := r.rejection(errNoAuthorizer), b.Authorizer.Survey(b.Controller.Image(), authors.JobQuery{}, nil).Jobs()
+	report := authors.JobReport{Jobs: slices.DeleteFunc(jobs, func(j authors.Job) bool { return j.Author == "" })}
 	calls.Jobs.Put(&resp.(*kmsg.DescribeACLsResponse).UnknownTags, report)
 	return resp
 }
 
 // surveyJobs reads the topics of the groups that copy records, one group at a time. The survey is usable after an error too.
-func (b *Broker) surveyJobs(r *Request, q authz.JobQuery, done func(*authz.Survey, error)) {
+func (b *Broker) surveyJobs(r *Request, q authors.JobQuery, done func(*authz.Survey, error)) {
 	s := b.Authorizer.Survey(b.Controller.Image(), q, r.author(feature.Base))
 	var next func(groups []string)
 	next = func(groups []string) {

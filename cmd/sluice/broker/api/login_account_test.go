@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/kerberos/kerberostest"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -33,7 +34,7 @@ func (r *rig) logInWithToken(token *kmsg.CreateDelegationTokenResponse) *client 
 		r.t.Fatal(err)
 	}
 
-	c := r.selectMechanism(authn.ScramSHA256)
+	c := r.selectMechanism(scramkey.SHA256)
 	_, last, err := session.Challenge(c.authenticate(first).SASLAuthBytes)
 	if err != nil {
 		r.t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 )
 
@@ -30,7 +31,7 @@ func (b *Broker) tagReplicas(req *kmsg.MetadataRequest, resp *kmsg.MetadataRespo
 		}
 		for i, p := range topic.Partitions {
 			if int(p.Partition) < len(t.Partitions) {
-				calls.Replicas.Put(&topic.Partitions[i].UnknownTags, calls.ReplicaStateOf(img, t, p.Partition, b.Config, b.Engine, b.NodeID))
+				calls.Replicas.Put(&topic.Partitions[i].UnknownTags, host.ReplicaStateOf(img, t, p.Partition, b.Config, b.Engine, b.NodeID))
 			}
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"net"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -15,7 +15,7 @@ import (
 type Node interface {
 	// Problems returns this broker's problems, and optionally those of the dedicated controllers. It omits stuck queues,
 	// whose details depend on the client's permissions.
-	Problems(ctx context.Context, withControllers bool) []host.Problem
+	Problems(ctx context.Context, withControllers bool) []health.Problem
 	// Activity adds up the samples of all brokers.
 	Activity(ctx context.Context, q samples.Query) samples.Report
 	// Report returns a node's part of sluice cluster report.

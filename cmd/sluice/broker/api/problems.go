@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -30,7 +30,7 @@ func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
 		for _, s := range b.Shares.Stuck() {
 			all = append(all, r.redactStuck(s).Problem())
 		}
-		list := calls.ProblemList{Problems: host.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())}
+		list := calls.ProblemList{Problems: health.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())}
 		if !list.Partial {
 			list.Open = b.Node.OpenListeners()
 		}
@@ -73,30 +73,30 @@ func (b *Broker) hidesTopics(may func(acl.Resource) bool) bool {
 	return false
 }
 
-// visibleProblems applies the rules of host.Problem. A client that may describe the cluster learns the kinds of the others.
-func visibleProblems(all []host.Problem, may func(acl.Resource) bool) (visible []host.Problem) {
+// visibleProblems applies the rules of health.Problem. A client that may describe the cluster learns the kinds of the others.
+func visibleProblems(all []health.Problem, may func(acl.Resource) bool) (visible []health.Problem) {
 	cluster := may(acl.Cluster())
-	for _, p := range host.Merge(all) {
+	for _, p := range health.Merge(all) {
 		if !cluster { // The cause can name the source, the owner, the bucket or a file of another topic.
-			p = p.For(host.Clients)
+			p = p.For(health.Clients)
 		}
 		named := len(p.Topics)
-		p.Topics = slices.DeleteFunc(p.Topics, func(name string) bool { return !may(acl.Topic(host.TopicOf(name))) })
+		p.Topics = slices.DeleteFunc(p.Topics, func(name string) bool { return !may(acl.Topic(health.TopicOf(name))) })
 		if len(p.Topics) < named && p.Kind == "writes_slowed" { // Its text names the writers of all its topics.
-			p = p.For(host.Clients)
+			p = p.For(health.Clients)
 		}
 		hidden := named > 0 && len(p.Topics) == 0 || p.Group != "" && !may(acl.Group(p.Group))
-		if !hidden && (cluster || named > 0 || p.Group != "" || p.Kind == host.RestoreRunning) {
+		if !hidden && (cluster || named > 0 || p.Group != "" || p.Kind == health.RestoreRunning) {
 			visible = append(visible, p)
 		}
 		if cluster && (hidden || len(p.Topics) < named) {
-			visible = append(visible, host.Problem{
+			visible = append(visible, health.Problem{
 				Kind: p.Kind, Severity: p.Severity, Text: "a topic or group that you may not describe has a problem of kind " + p.Kind,
 				Remedy: "run sluice cluster health as a user who may describe all topics and groups",
 			})
 		}
 	}
-	return host.Merge(visible)
+	return health.Merge(visible)
 }
 
 // Hears reports whether this broker receives the heartbeats of a node.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -23,9 +23,9 @@ func TestProblemsNameOnlyWhatMayBeDescribed(t *testing.T) {
 		may := func(r acl.Resource) bool {
 			return r == acl.Cluster() && cluster || strings.HasPrefix(r.Name, "open")
 		}
-		var all []host.Problem
+		var all []health.Problem
 		for i := range 1 + rng.IntN(5) {
-			p := host.Problem{Kind: fmt.Sprint("kind", i), Severity: host.Error, Text: "secret of the cluster"}
+			p := health.Problem{Kind: fmt.Sprint("kind", i), Severity: health.Error, Text: "secret of the cluster"}
 			for range rng.IntN(3) {
 				p.Text, p.Topics = "", append(p.Topics, names[rng.IntN(4)]+"/0")
 			}
@@ -45,7 +45,7 @@ func TestProblemsNameOnlyWhatMayBeDescribed(t *testing.T) {
 		}
 		for _, p := range all {
 			own := !strings.HasPrefix(p.Group, "secret") && strings.Contains(fmt.Sprint(p.Topics), "open")
-			if (cluster || own) && !slices.ContainsFunc(got, func(o host.Problem) bool { return o.Kind == p.Kind }) {
+			if (cluster || own) && !slices.ContainsFunc(got, func(o health.Problem) bool { return o.Kind == p.Kind }) {
 				t.Fatalf("seed %d: %s lacks %#v", seed, text, p)
 			}
 		}
@@ -55,8 +55,8 @@ func TestProblemsNameOnlyWhatMayBeDescribed(t *testing.T) {
 func TestSlowedWritersNeedAllTheirTopics(t *testing.T) {
 	may := func(r acl.Resource) bool { return r.Name != "secret" }
 	for other, named := range map[string]bool{"open2": true, "secret": false} {
-		slowed := host.Problem{Kind: "writes_slowed", Text: "the most bytes come from payroll", Topics: []string{"open1", other}}
-		text := fmt.Sprintf("%#v", visibleProblems([]host.Problem{slowed}, may))
+		slowed := health.Problem{Kind: "writes_slowed", Text: "the most bytes come from payroll", Topics: []string{"open1", other}}
+		text := fmt.Sprintf("%#v", visibleProblems([]health.Problem{slowed}, may))
 		if strings.Contains(text, "payroll") != named || !strings.Contains(text, "open1") || strings.Contains(text, "secret") {
 			t.Errorf("with the topic %s: %s", other, text)
 		}

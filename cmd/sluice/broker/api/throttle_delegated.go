@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/throttle"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/quota"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
@@ -37,7 +37,7 @@ func (r *Request) chargeBytes(kind quota.Kind, size int) (delay time.Duration, o
 	}
 	r.metering = nil // A muted connection would outlive its HTTP request.
 	// THROTTLING_QUOTA_EXCEEDED would be retried until the HTTP request times out with an unknown outcome.
-	r.rejectOverQuota(kafkaproto.Faultf(kerr.PolicyViolation, "%s exceeds its %s"+throttle.Exceeded+"%s, or raise the quota",
+	r.rejectOverQuota(kafkaproto.Faultf(kerr.PolicyViolation, "%s exceeds its %s"+calls.QuotaExceeded+"%s, or raise the quota",
 		r.Principal(), kind, delay.Truncate(time.Second)+time.Second))
 	return 0, false
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -22,12 +22,12 @@ type rejections struct {
 }
 
 type rejection struct {
-	problem  host.Problem
+	problem  health.Problem
 	at       time.Duration // monotonic
 	settings *config.Layers
 }
 
-func (r *rejections) add(key string, p host.Problem, now time.Duration, settings *config.Layers) {
+func (r *rejections) add(key string, p health.Problem, now time.Duration, settings *config.Layers) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.all == nil {
@@ -39,7 +39,7 @@ func (r *rejections) add(key string, p host.Problem, now time.Duration, settings
 }
 
 // problems forgets the rejections that are old, or that a change of the settings may have cured.
-func (r *rejections) problems(now time.Duration, settings *config.Layers) (all []host.Problem) {
+func (r *rejections) problems(now time.Duration, settings *config.Layers) (all []health.Problem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.all, func(_ string, last rejection) bool { return now-last.at > rejectionListed || last.settings != settings })
@@ -51,7 +51,7 @@ func (r *rejections) problems(now time.Duration, settings *config.Layers) (all [
 
 // LimitReached lists a rejection by a limit per user as a problem. Its message must name no topic or group.
 func (b *Broker) LimitReached(err error) {
-	p := host.Problem{
+	p := health.Problem{
 		Kind: "user_limit_reached", Text: *kafkaproto.Message(err),
 		Remedy: `change the setting with "sluice config set broker KEY=VALUE", or free what the user no longer needs; ` +
 			`see "Limits per user" in "sluice docs reference/limits"`,
@@ -76,7 +76,7 @@ func (b *Broker) ConnectionRejected(r server.Rejection) {
 	if r.User != "" {
 		client = fmt.Sprintf("%.200q at %s", r.User, client)
 	}
-	b.rejections.add(r.Setting, host.Problem{
+	b.rejections.add(r.Setting, health.Problem{
 		Kind:   "connections_refused",
 		Text:   fmt.Sprintf("broker %d closes connections because of %s, %s of %s", b.NodeID, r.Setting, which, client),
 		Remedy: `look for a connection leak in that client, or raise the limit; see "Connection limits" in "sluice docs security/quotas"`,

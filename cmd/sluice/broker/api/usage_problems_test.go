@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
 func TestRejectionIsListedUntilItStops(t *testing.T) {
 	var r rejections
-	p := host.Problem{Kind: "user_limit_reached", Text: "User:a has reached its limit"}
+	p := health.Problem{Kind: "user_limit_reached", Text: "User:a has reached its limit"}
 	r.add(p.Text, p, 0, nil)
 	r.add(p.Text, p, time.Second, nil)
 	all := r.problems(time.Second+rejectionListed, nil)

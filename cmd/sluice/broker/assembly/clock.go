@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -55,11 +56,11 @@ func (w *clockWatch) difference() string {
 }
 
 // Problems implements host.Part.
-func (w *clockWatch) Problems() []host.Problem {
+func (w *clockWatch) Problems() []health.Problem {
 	if !w.wrong.Load() {
 		return nil
 	}
-	return []host.Problem{{
+	return []health.Problem{{
 		Kind:   "clock_skew",
 		Text:   w.difference() + ", which can delay deletion by that difference",
 		Remedy: fmt.Sprintf("synchronize the clock of node %d, for example with NTP; if it is right and the other nodes are down, start one or restart this node", w.node),

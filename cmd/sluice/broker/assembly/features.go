@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -27,7 +28,9 @@ func (b *Broker) startFeatures(phase host.Phase) {
 }
 
 // Problems returns the problems that the features and the balancer see on this broker.
-func (b *Broker) Problems() []host.Problem { return append(b.parts.Problems(), b.repairProblems()...) }
+func (b *Broker) Problems() []health.Problem {
+	return append(b.parts.Problems(), b.repairProblems()...)
+}
 
 // ServePeer handles a request that Simulation.Ask has carried, without blocking. A broker that is closed does not reply.
 func (b *Broker) ServePeer(from kafkaproto.NodeID, method uint16, body []byte, reply func([]byte, error)) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
@@ -79,11 +80,11 @@ func (l *settingsLease) start(every time.Duration, refresh func(done func(error)
 }
 
 // Problems implements host.Part.
-func (l *settingsLease) Problems() []host.Problem {
+func (l *settingsLease) Problems() []health.Problem {
 	if since := l.failingSince.Load(); since == nil || l.clock.Steady()-*since < settingsStaleAfter {
 		return nil
 	}
-	return []host.Problem{{
+	return []health.Problem{{
 		Kind:   "settings_stale",
 		Text:   fmt.Sprintf("node %d cannot confirm its settings with the controller, so its retention, compaction and filtered queues wait", l.node),
 		Remedy: fmt.Sprintf("start a majority of the controller quorum, and check the network and the disk of node %d", l.node),

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -17,7 +17,7 @@ import (
 func (q *queue) Problem(kind string) (cleared func()) {
 	await := func(want bool) {
 		q.Helper()
-		isKind := func(p host.Problem) bool { return p.Kind == kind }
+		isKind := func(p health.Problem) bool { return p.Kind == kind }
 		for deadline := time.Now().Add(20 * time.Minute); slices.ContainsFunc(q.Problems(), isKind) != want; time.Sleep(time.Second) {
 			if time.Now().After(deadline) {
 				q.Fatalf("want %s to be listed: %t; got %v", kind, want, q.Problems())

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
@@ -24,7 +24,7 @@ func (n spaceNeed) compare(other spaceNeed) int {
 
 // repairProblems names the partitions that the balancer cannot repair, drain or spread over the racks for lack of disk
 // space. Only the active controller has any.
-func (b *Broker) repairProblems() (all []host.Problem) {
+func (b *Broker) repairProblems() (all []health.Problem) {
 	if b.peers == nil || b.peers.balancer == nil {
 		return nil
 	}
@@ -41,8 +41,8 @@ func (b *Broker) repairProblems() (all []host.Problem) {
 	return all
 }
 
-func (b *Broker) repairProblem(need spaceNeed, unplaced []placement.Unplaced) host.Problem {
-	p := host.Problem{Kind: "repair_lacks_space"}
+func (b *Broker) repairProblem(need spaceNeed, unplaced []placement.Unplaced) health.Problem {
+	p := health.Problem{Kind: "repair_lacks_space"}
 	space := b.o.Config.Broker().DiskReserve
 	for _, u := range unplaced {
 		p.Topics = append(p.Topics, fmt.Sprint(u.Topic, "/", u.Partition))

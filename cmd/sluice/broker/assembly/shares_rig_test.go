@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/acked"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -266,8 +267,8 @@ func (q *queue) seek(offset int64) {
 }
 
 // problems returns the broker's problems of one kind.
-func (q *queue) problems(kind string) []host.Problem {
-	return slices.DeleteFunc(q.Problems(), func(p host.Problem) bool { return p.Kind != kind })
+func (q *queue) problems(kind string) []health.Problem {
+	return slices.DeleteFunc(q.Problems(), func(p health.Problem) bool { return p.Kind != kind })
 }
 
 // unfinishedDeleted counts by topic the records that a limit removed before all listed groups had finished them.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/cli"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"
@@ -58,8 +59,8 @@ func (c *counter) count(ctx context.Context) time.Duration {
 
 func (c *counter) Collect(sink host.Sink) { sink("sluice_census_sum", float64(c.sum.Load())) }
 
-func (c *counter) Problems() []host.Problem {
-	return []host.Problem{{Kind: "census", Severity: host.Error, Text: fmt.Sprint("the sum is ", c.sum.Load()), Remedy: "count again"}}
+func (c *counter) Problems() []health.Problem {
+	return []health.Problem{{Kind: "census", Severity: health.Error, Text: fmt.Sprint("the sum is ", c.sum.Load()), Remedy: "count again"}}
 }
 
 // TestOneRowIsAllThatAFeatureNeeds adds census to the table and changes nothing else.

@@ -8,7 +8,8 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -39,9 +40,9 @@ type Env struct {
 	Store      *store.Store
 	Engine     *engine.Engine
 	Controller *quorum.Controller
-	Authorizer *authz.Authorizer // nil allows everything
-	Audit      *audit.Log        // may be nil
-	Uses       *uses.Recorder    // may be nil
+	Authorizer *authz.Authorizer       // nil allows everything
+	Audit      *audit.Log              // may be nil
+	Uses       *clienthistory.Recorder // may be nil
 	// Unopened returns the local replicas that failed to open, which the caller must not modify, and the last error.
 	Unopened func() ([]engine.Spec, error)
 	// EnsureTopic creates the topic of a coordinator unless it exists.
@@ -88,7 +89,7 @@ type Feature struct {
 
 // Part is a running feature. Problems and Collect must not wait for other brokers, and may be called after Close.
 type Part interface {
-	Problems() []Problem
+	Problems() []health.Problem
 	Collect(Sink)
 	// Close is called once, before the feature's Tasks are closed.
 	Close()
@@ -98,7 +99,7 @@ type Part interface {
 type Quiet struct{}
 
 // Problems returns none.
-func (Quiet) Problems() []Problem { return nil }
+func (Quiet) Problems() []health.Problem { return nil }
 
 // Collect reports nothing.
 func (Quiet) Collect(Sink) {}
@@ -183,7 +184,7 @@ func Find[T any](p *Parts) (none T) {
 }
 
 // Problems returns the problems of all parts, in start order.
-func (p *Parts) Problems() (all []Problem) {
+func (p *Parts) Problems() (all []health.Problem) {
 	for _, s := range p.list() {
 		all = append(all, s.Problems()...)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -88,7 +88,7 @@ func excludes[T comparable](filter []T, value T) bool {
 func CreateACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) ([]acl.Binding, error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, b := range bindings {
-		req.Creations = append(req.Creations, authz.Creation(b))
+		req.Creations = append(req.Creations, aclwire.Creation(b))
 	}
 	return ops.Get(ctx, c, func(c *ops.Client) (created []acl.Binding, err error) {
 		resp, err := req.RequestWith(ctx, c)
@@ -111,7 +111,7 @@ func CreateACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) ([]a
 func DeleteACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) (deleted int64, err error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, b := range bindings {
-		exact := authz.Creation(b)
+		exact := aclwire.Creation(b)
 		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
 			ResourceType: exact.ResourceType, ResourceName: &b.Name, ResourcePatternType: exact.ResourcePatternType,
 			Principal: &b.Principal, Host: &b.Host, Operation: exact.Operation, PermissionType: exact.PermissionType,
@@ -136,7 +136,7 @@ func DeleteACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) (del
 // resource has few operations to explain.
 func Explain(ctx context.Context, c *ops.Client, principal, host string, op acl.Operation, r acl.Resource,
 	memberOf ...string,
-) (x authz.Explanation, err error) {
+) (x aclwire.Explanation, err error) {
 	groups, err := acl.NewGroups(memberOf...)
 	if err != nil {
 		return x, ops.Errorf(ops.Invalid, "%v", err)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -59,7 +59,7 @@ func Blocked(ctx context.Context, c *ops.Client) ([]BlockedUser, error) {
 		return users, err
 	}
 
-	report, err := Jobs(ctx, c, authz.JobQuery{MetadataOnly: true})
+	report, err := Jobs(ctx, c, authors.JobQuery{MetadataOnly: true})
 	for i, user := range users {
 		users[i].Mirror = report.MirroredBlocks["User:"+user.Name]
 	}
@@ -76,7 +76,7 @@ func PlanBlock(ctx context.Context, c *ops.Client, name string) (user BlockedUse
 		return user, err
 	}
 	// The query about record copies needs the share coordinators, whose outage must not prevent a block.
-	report, err := Jobs(ctx, c, authz.JobQuery{Block: b.Principal, MetadataOnly: true})
+	report, err := Jobs(ctx, c, authors.JobQuery{Block: b.Principal, MetadataOnly: true})
 	if err != nil {
 		return user, err
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -89,7 +89,7 @@ func checkPrincipal(principal string) error {
 	if meant != principal {
 		return ops.Errorf(ops.Invalid, "principal %q would match no client, because the types are User and Group: write %q", principal, meant)
 	}
-	if err := authz.CheckGroup(principal); err != nil {
+	if err := aclwire.CheckGroup(principal); err != nil {
 		return ops.Errorf(ops.Invalid, "%s", *kafkaproto.Message(err))
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
@@ -26,7 +26,7 @@ import (
 var ErrNoJobs = errors.New("the broker does not report authors")
 
 // AskJobs sends one query to a broker.
-func AskJobs(ctx context.Context, broker kmsg.Requestor, q authz.JobQuery) (authz.JobReport, error) {
+func AskJobs(ctx context.Context, broker kmsg.Requestor, q authors.JobQuery) (authors.JobReport, error) {
 	resp, err := calls.JobsRequest(q).RequestWith(ctx, broker)
 	if err == nil && resp.ErrorCode != 0 && q.Block != "" {
 		err = responseError("block a user", resp.ErrorCode, resp.ErrorMessage)
@@ -34,7 +34,7 @@ func AskJobs(ctx context.Context, broker kmsg.Requestor, q authz.JobQuery) (auth
 	return reportOf(resp, err)
 }
 
-func reportOf(resp *kmsg.DescribeACLsResponse, failed error) (report authz.JobReport, err error) {
+func reportOf(resp *kmsg.DescribeACLsResponse, failed error) (report authors.JobReport, err error) {
 	if failed != nil {
 		return report, failed
 	}
@@ -48,14 +48,14 @@ func reportOf(resp *kmsg.DescribeACLsResponse, failed error) (report authz.JobRe
 }
 
 // Jobs returns the views, acked retention, dead letters and mirrors with their authors.
-func Jobs(ctx context.Context, c *ops.Client, q authz.JobQuery) (authz.JobReport, error) {
-	return ops.Get(ctx, c, func(c *ops.Client) (authz.JobReport, error) { return AskJobs(ctx, c, q) })
+func Jobs(ctx context.Context, c *ops.Client, q authors.JobQuery) (authors.JobReport, error) {
+	return ops.Get(ctx, c, func(c *ops.Client) (authors.JobReport, error) { return AskJobs(ctx, c, q) })
 }
 
 // JobsToCopy is like Jobs, but also returns the authors that a broker without an authorizer stores.
-func JobsToCopy(ctx context.Context, c *ops.Client) (authz.JobReport, error) {
-	return ops.Get(ctx, c, func(c *ops.Client) (authz.JobReport, error) {
-		resp, err := calls.JobsRequest(authz.JobQuery{}).RequestWith(ctx, c)
+func JobsToCopy(ctx context.Context, c *ops.Client) (authors.JobReport, error) {
+	return ops.Get(ctx, c, func(c *ops.Client) (authors.JobReport, error) {
+		resp, err := calls.JobsRequest(authors.JobQuery{}).RequestWith(ctx, c)
 		if err == nil && resp.ErrorCode == kerr.SecurityDisabled.Code && calls.Jobs.Has(&resp.UnknownTags) {
 			resp.ErrorCode = 0
 		}
@@ -71,7 +71,7 @@ func ChecksNoAuthors(err error) bool {
 // WouldStop describes each running job that deleting ACLs or users stops. A failure is a line too, because it must
 // not prevent a revocation.
 func WouldStop(ctx context.Context, c *ops.Client, bindings []acl.Binding, users []string) (lines []string) {
-	report, err := Jobs(ctx, c, authz.JobQuery{DeletedACLs: authz.Digests(bindings), DeletedUsers: users})
+	report, err := Jobs(ctx, c, authors.JobQuery{DeletedACLs: authors.Digests(bindings), DeletedUsers: users})
 	for _, j := range report.Jobs {
 		lines = append(lines, fmt.Sprintf("this stops %s: %s", j, j.Stopped))
 	}
@@ -85,17 +85,17 @@ func WouldStop(ctx context.Context, c *ops.Client, bindings []acl.Binding, users
 }
 
 // setUp returns the setting that records the author of a job, with its current value, and the feature level that can store it.
-func setUp(j authz.Job) (r settings.Resource, key, value string, level feature.Level) {
+func setUp(j authors.Job) (r settings.Resource, key, value string, level feature.Level) {
 	switch j.Kind {
-	case authz.View:
+	case authors.View:
 		return settings.Topic(j.Name), config.ViewSource, j.Target, feature.Level6
-	case authz.AckedRetention:
+	case authors.AckedRetention:
 		return settings.Topic(j.Name), config.RetentionPolicyKey, "acked", feature.Level6
-	case authz.DeadLetters:
+	case authors.DeadLetters:
 		return settings.Group(j.Name), config.DeadLetterTopicKey, j.Target, feature.Level5
-	case authz.ShareFilter:
+	case authors.ShareFilter:
 		return settings.Group(j.Name), config.ShareFilterKey, j.Target, feature.Level6
-	case authz.SchemaFollowing:
+	case authors.SchemaFollowing:
 		broker, _ := strconv.ParseInt(cmp.Or(j.Target, "-1"), 10, 32) // A broker has formatted it.
 		return settings.Broker(int32(broker)), config.RegistryFollowKey, j.Name, feature.Level7
 	}
@@ -104,10 +104,10 @@ func setUp(j authz.Job) (r settings.Resource, key, value string, level feature.L
 
 // TakeOver makes the client the author of a job, by setting it up again with the same value. A mirror has no dry run.
 // Callers give each job its own timeout, so distance only slows a list of them.
-func TakeOver(ctx context.Context, c *ops.Client, j authz.Job, dryRun bool) error {
-	if j.Kind == authz.Mirror && dryRun {
+func TakeOver(ctx context.Context, c *ops.Client, j authors.Job, dryRun bool) error {
+	if j.Kind == authors.Mirror && dryRun {
 		return nil
-	} else if j.Kind == authz.Mirror {
+	} else if j.Kind == authors.Mirror {
 		return c.Do(ctx, func(c *ops.Client) error {
 			_, err := mirrors.Do(ctx, c, &mirrors.Request{Action: mirrors.Alter, Name: j.Name, Topics: &j.Target})
 			return err
@@ -124,7 +124,7 @@ func TakeOver(ctx context.Context, c *ops.Client, j authz.Job, dryRun bool) erro
 }
 
 // HandOver makes j.Author the author of a topic's or a group's job. A dry run needs neither the job nor its target.
-func HandOver(ctx context.Context, c *ops.Client, j authz.Job, dryRun bool) error {
+func HandOver(ctx context.Context, c *ops.Client, j authors.Job, dryRun bool) error {
 	if err := c.Groups().RequireLevel(ctx, feature.Level7, "Naming an author"); err != nil { // An older broker ignores the tag.
 		return err
 	}

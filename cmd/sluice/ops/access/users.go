@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/meta"
 )
@@ -102,7 +102,7 @@ func alterUser(ctx context.Context, c *ops.Client, req kmsg.AlterUserSCRAMCreden
 // two credentials takes a round trip.
 func DeleteUser(ctx context.Context, c *ops.Client, user User) error {
 	for _, credential := range user.Credentials {
-		mechanism, _ := authn.ScramMechanism(credential.Mechanism)
+		mechanism, _ := scramkey.Mechanism(credential.Mechanism)
 		req := kmsg.NewAlterUserSCRAMCredentialsRequest()
 		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user.Name, Mechanism: int8(mechanism)}}
 		if err := alterUser(ctx, c, req, fmt.Sprintf("delete the %s credential of %q", credential.Mechanism, user.Name)); err != nil {
@@ -144,7 +144,7 @@ func SetPassword(ctx context.Context, c *ops.Client, change PasswordChange) (use
 		return user, ops.Errorf(ops.Conflict, "user %q already exists%s", name, c.Style.Advice(ops.UserExists, name))
 	case change.Create:
 		user.Name = name
-		for _, mechanism := range []string{authn.ScramSHA256, authn.ScramSHA512} {
+		for _, mechanism := range []string{scramkey.SHA256, scramkey.SHA512} {
 			if !excludes(change.Mechanisms, mechanism) {
 				user.Credentials = append(user.Credentials, Credential{mechanism, meta.MinScramIterations})
 			}
@@ -165,12 +165,12 @@ func SetPassword(ctx context.Context, c *ops.Client, change PasswordChange) (use
 
 // SetCredential stores a salted hash of a password for one mechanism, and keeps the user's other credentials.
 func SetCredential(ctx context.Context, c *ops.Client, name string, credential Credential, password string) error {
-	next := meta.ScramCredential{Iterations: credential.Iterations, Salt: authn.NewSalt()}
+	next := meta.ScramCredential{Iterations: credential.Iterations, Salt: scramkey.NewSalt()}
 	var known bool
-	if next.Mechanism, known = authn.ScramMechanism(credential.Mechanism); !known {
+	if next.Mechanism, known = scramkey.Mechanism(credential.Mechanism); !known {
 		return fmt.Errorf("user %q has a credential of an unknown mechanism", name)
 	}
-	salted, err := authn.SaltPassword(next, password)
+	salted, err := scramkey.SaltPassword(next, password)
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -54,7 +55,7 @@ func BenchmarkListing(b *testing.B) {
 				Principal: acl.NewPrincipal(fmt.Sprint("User:app-", n/1000)), ClientID: fmt.Sprint("consumer-", n/20),
 				Software: "apache-kafka-java", Version: "4.1.0", Host: netip.MustParseAddr("10.0.0.1"), Listener: "CLIENTS",
 			},
-			Access: uses.Read(fmt.Sprint("topic-", n%500), kafkaproto.TopicID{1}),
+			Access: clienthistory.Read(fmt.Sprint("topic-", n%500), kafkaproto.TopicID{1}),
 			Totals: uses.Totals{FirstMs: 1_800_000_000_000, LastMs: 1_800_000_000_000, IdleMs: int64(n * 7919 % 100_003), Bytes: 1 << 30},
 		})
 	}

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 )
 
 // SharedAddress is the problem of running brokers that advertise one address for a listener.
-func SharedAddress(address string, brokers []int32) host.Problem {
-	return host.Problem{
-		Kind: "address_shared", Severity: host.Error,
+func SharedAddress(address string, brokers []int32) health.Problem {
+	return health.Problem{
+		Kind: "address_shared", Severity: health.Error,
 		Text: fmt.Sprintf("brokers %s advertise the same address, %s, so its clients cannot reach the leader of each partition",
 			joinIDs(brokers), address),
 		Remedy: "give each broker its own host or port in advertised.listeners, and restart it; a common address is only for bootstrap.servers",

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
@@ -46,7 +46,7 @@ func (v *View) brokerAdvice() []string {
 	for _, b := range v.Brokers {
 		switch {
 		case b.State == Up && b.diskFull():
-			out = append(out, fmt.Sprintf(host.FreeSpace+"; writes resume automatically", fmt.Sprint("broker ", b.ID)))
+			out = append(out, fmt.Sprintf(health.FreeSpace+"; writes resume automatically", fmt.Sprint("broker ", b.ID)))
 		case b.State == Up && len(v.Where(b.lacksFiles)) > 0:
 			out = append(out, fmt.Sprintf("raise the open file limit (ulimit -n) of broker %d and restart it, or delete topics: "+
 				"its replicas may use half of that limit", b.ID))
@@ -172,7 +172,7 @@ func (v *View) warnings() []Symptom {
 	for _, g := range v.groupBy(v.fragility) {
 		var topics []string
 		for _, name := range names(g.partitions) {
-			topics = append(topics, host.TopicOf(name))
+			topics = append(topics, health.TopicOf(name))
 		}
 		topics = slices.Compact(topics)
 		add(fmt.Sprintf("%s cannot tolerate a broker failure (%s): %s", count(len(topics), "topic"), wording.SomeOf(topics), g.key),

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -113,8 +113,8 @@ func TestNodeWarnsOncePerTopic(t *testing.T) {
 }
 
 func TestStalledMirrorIsListedOnce(t *testing.T) {
-	stall := func(mirror, cause, partition string) host.Problem {
-		return host.Problem{Kind: "mirror_stalled", Severity: host.Error, Text: mirror + cause, Remedy: "pause " + mirror, Topics: []string{partition}}
+	stall := func(mirror, cause, partition string) health.Problem {
+		return health.Problem{Kind: "mirror_stalled", Severity: health.Error, Text: mirror + cause, Remedy: "pause " + mirror, Topics: []string{partition}}
 	}
 	var r HealthReport
 	r.add(reported{1: {stall("a", " (refused)", "t/0")}, 2: {stall("a", " (timeout)", "t/1"), stall("b", " (timeout)", "u/0")}})

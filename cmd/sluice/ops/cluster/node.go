@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -17,7 +17,7 @@ type NodeView struct {
 	self     int32
 	unheard  map[int32]bool // brokers that the node does not hear, although they are not fenced
 	warned   [2]string      // the topic and the remedy of the last warning, which further partitions need not repeat
-	Problems []host.Problem
+	Problems []health.Problem
 }
 
 // NewNodeView begins with the problems of the nodes and of the controller quorum.
@@ -39,7 +39,7 @@ func NewNodeView(img *meta.Image, self kafkaproto.NodeID, hears func(kafkaproto.
 		n.Add(s.Kind, s.Text)
 	}
 	for _, s := range append(v.warnings(), v.quorumWarnings()...) {
-		n.Problems = append(n.Problems, host.Problem{Kind: s.Kind, Text: s.Text, Remedy: askHealth})
+		n.Problems = append(n.Problems, health.Problem{Kind: s.Kind, Text: s.Text, Remedy: askHealth})
 	}
 	return n
 }
@@ -49,7 +49,7 @@ const askHealth = "run sluice cluster health"
 
 // Add adds an error.
 func (n *NodeView) Add(kind, text string, partitions ...string) {
-	n.Problems = append(n.Problems, host.Problem{Kind: kind, Text: text, Topics: partitions, Remedy: askHealth})
+	n.Problems = append(n.Problems, health.Problem{Kind: kind, Text: text, Topics: partitions, Remedy: askHealth})
 }
 
 // AddPartition adds the problems of a partition, of which p has the exported fields. Only its leader knows its replicas, but
@@ -70,7 +70,7 @@ func (n *NodeView) AddPartition(p *Partition, t *meta.Topic, minISR int, state c
 	}
 	if remedy := n.view.fragility(p); remedy != "" && n.warned != [2]string{p.Topic, remedy} {
 		n.warned = [2]string{p.Topic, remedy}
-		n.Problems = append(n.Problems, host.Problem{
+		n.Problems = append(n.Problems, health.Problem{
 			Kind: noFaultTolerance, Text: "topics cannot tolerate a broker failure", Remedy: remedy, Topics: []string{p.Topic},
 		})
 	}

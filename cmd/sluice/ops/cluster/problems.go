@@ -12,15 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // reported holds the problems that brokers have reported, by broker.
-type reported map[int32][]host.Problem
+type reported map[int32][]health.Problem
 
 // askBrokers returns the problems of the brokers that have just responded to a probe. It uses only them as seeds, because
 // others may hang. It notes the checks that it had to skip.
@@ -49,7 +49,7 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *ops.Client, v *View) r
 		all[id] = lists[i].Problems
 		r.addOpen(id, lists[i].Open)
 		if errs[i] != nil && !errors.Is(errs[i], calls.ErrAbsent) {
-			all[id] = []host.Problem{unchecked(fmt.Errorf("broker %d: %w", id, errs[i]))}
+			all[id] = []health.Problem{unchecked(fmt.Errorf("broker %d: %w", id, errs[i]))}
 		}
 	}
 	if slices.ContainsFunc(lists, func(l calls.ProblemList) bool { return l.Partial }) {
@@ -59,8 +59,8 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *ops.Client, v *View) r
 	return all
 }
 
-func unchecked(err error) host.Problem {
-	return host.Problem{
+func unchecked(err error) health.Problem {
+	return health.Problem{
 		Kind: "broker_unreachable", Text: fmt.Sprintf("cannot check for further problems: %v", err),
 		Remedy: "repeat the command; if the broker still does not respond, check its log",
 	}
@@ -68,10 +68,10 @@ func unchecked(err error) host.Problem {
 
 // add skips the kinds that the report has already, from the view of all brokers.
 func (r *HealthReport) add(byBroker reported) {
-	var all []host.Problem
+	var all []health.Problem
 	stalls := make(map[string]string) // the first text of each stalled mirror, by the remedy, which names it
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
-		byBroker[id] = host.Merge(byBroker[id])
+		byBroker[id] = health.Merge(byBroker[id])
 		for i := range byBroker[id] {
 			if p := &byBroker[id][i]; p.Kind == "mirror_stalled" { // Each broker words the failure of its own connection.
 				p.Text = cmp.Or(stalls[p.Remedy], p.Text)
@@ -80,13 +80,13 @@ func (r *HealthReport) add(byBroker reported) {
 		}
 		all = append(all, byBroker[id]...)
 	}
-	all = slices.DeleteFunc(all, func(p host.Problem) bool {
+	all = slices.DeleteFunc(all, func(p health.Problem) bool {
 		return slices.ContainsFunc(r.Degraded, func(s Symptom) bool { return s.Kind == p.Kind && s.Group == p.Group })
 	})
-	for _, p := range host.Shorten(host.Merge(all)) {
+	for _, p := range health.Shorten(health.Merge(all)) {
 		s := Symptom{Kind: p.Kind, Text: p.String(), Remedy: p.Remedy, Group: p.Group, Brokers: byBroker.sources(p), Partitions: []string{}}
 		for _, name := range p.Topics {
-			if topic := host.TopicOf(name); topic == name {
+			if topic := health.TopicOf(name); topic == name {
 				s.Topics = append(s.Topics, name)
 			} else {
 				s.Partitions = append(s.Partitions, name)
@@ -95,7 +95,7 @@ func (r *HealthReport) add(byBroker reported) {
 		if strings.HasPrefix(p.Kind, "remote_") {
 			s.Text = fmt.Sprintf("object storage on broker %s: %s", joinIDs(s.Brokers), s.Text)
 		}
-		if p.Severity == host.Warning {
+		if p.Severity == health.Warning {
 			s.Text += "; " + p.Remedy
 			r.Warnings = append(r.Warnings, s)
 			continue
@@ -107,10 +107,10 @@ func (r *HealthReport) add(byBroker reported) {
 }
 
 // sources returns the brokers that have reported a problem that is not a group's.
-func (r reported) sources(p host.Problem) []int32 {
+func (r reported) sources(p health.Problem) []int32 {
 	ids := []int32{}
 	for id, problems := range r {
-		if id >= 0 && p.Group == "" && slices.ContainsFunc(problems, func(o host.Problem) bool { return o.Compare(p) == 0 }) {
+		if id >= 0 && p.Group == "" && slices.ContainsFunc(problems, func(o health.Problem) bool { return o.Compare(p) == 0 }) {
 			ids = append(ids, id)
 		}
 	}

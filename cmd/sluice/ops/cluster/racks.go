@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -38,7 +38,7 @@ func (v *View) MinFree() (share float64) {
 
 // nameFullRacks corrects the advice to rebalance where a rack of sluice.leader.racks has no space for the replicas. The
 // broker that gives the advice does not know the other disks.
-func (v *View) nameFullRacks(problems []host.Problem) {
+func (v *View) nameFullRacks(problems []health.Problem) {
 	for i, p := range problems {
 		if p.Kind != "leader_racks_unmet" || v.Balances {
 			continue

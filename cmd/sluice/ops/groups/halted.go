@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 )
 
@@ -36,7 +36,7 @@ func Halted(ctx context.Context, c *ops.Client, group, topic string, partitions 
 		}
 	}
 
-	var problems []host.Problem
+	var problems []health.Problem
 	for _, s := range halted {
 		problems = append(problems, s.Problem())
 	}

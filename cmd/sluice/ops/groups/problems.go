@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
@@ -55,7 +55,7 @@ func Stuck(ctx context.Context, c *ops.Client, brokers []int32) ([]Problem, erro
 	}
 	found, errs := make([][]calls.Stuck, len(brokers)), make([]error, len(brokers))
 	task.Parallel(ctx, len(brokers), func(i int) { found[i], errs[i] = stuckOn(ctx, c, brokers[i]) })
-	var all []host.Problem
+	var all []health.Problem
 	for _, s := range slices.Concat(found...) {
 		all = append(all, s.Problem())
 	}
@@ -87,8 +87,8 @@ func Unchecked(err error) Problem {
 }
 
 // stuckProblems returns one problem for the partitions of a group that have the same cause.
-func stuckProblems(all []host.Problem) (problems []Problem) {
-	for _, p := range host.Merge(all) {
+func stuckProblems(all []health.Problem) (problems []Problem) {
+	for _, p := range health.Merge(all) {
 		problems = append(problems, Problem{Kind: p.Kind, Group: p.Group, Partitions: p.Topics, Text: p.String(), Remedy: p.Remedy})
 	}
 	return problems

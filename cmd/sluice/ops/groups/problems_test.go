@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/share"
 )
 
 func describeStuck(all []calls.Stuck) []Problem {
-	var problems []host.Problem
+	var problems []health.Problem
 	for _, s := range all {
 		problems = append(problems, s.Problem())
 	}

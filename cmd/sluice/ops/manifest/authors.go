@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.yaml.in/yaml/v4"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -19,21 +19,21 @@ import (
 
 // author names the user that a job of a declared topic, queue or view runs as.
 type author struct {
-	authz.Job
+	authors.Job
 	at place
 }
 
 // authorEntry is the file's form of an author.
 type authorEntry struct {
-	Kind      authz.JobKind `yaml:"kind"`
-	Name      string        `yaml:"name"`
-	Principal string        `yaml:"principal"`
-	Groups    []string      `yaml:"groups,omitempty,flow"`
-	Host      string        `yaml:"host,omitempty"`
-	Stopped   string        `yaml:"stopped,omitempty"`
+	Kind      authors.JobKind `yaml:"kind"`
+	Name      string          `yaml:"name"`
+	Principal string          `yaml:"principal"`
+	Groups    []string        `yaml:"groups,omitempty,flow"`
+	Host      string          `yaml:"host,omitempty"`
+	Stopped   string          `yaml:"stopped,omitempty"`
 }
 
-var authorKinds = []authz.JobKind{authz.View, authz.AckedRetention, authz.DeadLetters, authz.ShareFilter}
+var authorKinds = []authors.JobKind{authors.View, authors.AckedRetention, authors.DeadLetters, authors.ShareFilter}
 
 // exportAuthors omits the running jobs of super users, for whom the user who applies the file stands in.
 func (f *File) exportAuthors(ctx context.Context, c *ops.Client) error {
@@ -71,7 +71,7 @@ func (f *File) authorEntries(sections []string) (all []authorEntry) {
 		in[v.Name] = "views"
 	}
 	for _, a := range f.authors {
-		ofTopic := a.Kind == authz.View || a.Kind == authz.AckedRetention
+		ofTopic := a.Kind == authors.View || a.Kind == authors.AckedRetention
 		if slices.Contains(sections, in[a.Name]) && (ofTopic || in[a.Name] == "queues" && slices.Contains(authorKinds, a.Kind)) {
 			all = append(all, authorEntry{a.Kind, a.Name, a.Author, a.Groups.Names(), a.Host, a.Stopped})
 		}
@@ -81,8 +81,8 @@ func (f *File) authorEntries(sections []string) (all []authorEntry) {
 
 func (r *reader) author(n *yaml.Node) author {
 	fields := r.mapping(n, "an author", "kind", "name", "principal", "groups", "host", "stopped")
-	a := author{authz.Job{
-		Kind: authz.JobKind(r.required(n, fields, "kind")), Name: r.required(n, fields, "name"), Author: r.required(n, fields, "principal"),
+	a := author{authors.Job{
+		Kind: authors.JobKind(r.required(n, fields, "kind")), Name: r.required(n, fields, "name"), Author: r.required(n, fields, "principal"),
 		Host: r.text(fields["host"]), Stopped: r.text(fields["stopped"]),
 	}, r.at(n)}
 	if !strings.Contains(a.Author, ":") {
@@ -100,7 +100,7 @@ func (r *reader) author(n *yaml.Node) author {
 
 // leftOut returns the reason why a view must not be created, or nil. Its author could be allowed until the ACLs are applied.
 func (p *planner) leftOut(view string) error {
-	i := slices.IndexFunc(p.file.authors, func(a author) bool { return a.Kind == authz.View && a.Name == view && a.Stopped != "" })
+	i := slices.IndexFunc(p.file.authors, func(a author) bool { return a.Kind == authors.View && a.Name == view && a.Stopped != "" })
 	if i < 0 || p.existing[view] != nil {
 		return nil
 	}
@@ -109,26 +109,26 @@ func (p *planner) leftOut(view string) error {
 
 // authors checks that the client may name the authors, and sets those that no other step has set.
 func (p *planner) authors(ctx context.Context, c *ops.Client) error {
-	report, err := access.Jobs(ctx, c, authz.JobQuery{MetadataOnly: true})
+	report, err := access.Jobs(ctx, c, authors.JobQuery{MetadataOnly: true})
 	if access.ChecksNoAuthors(err) {
 		return nil
 	} else if err != nil {
 		return p.file.authors[0].at.wrap(err)
 	}
-	changed, current, applied := make(map[string]bool), report.Jobs, []authz.Job(nil)
+	changed, current, applied := make(map[string]bool), report.Jobs, []authors.Job(nil)
 	for _, change := range p.Changes {
 		changed[change.Name] = true
 	}
 	for _, a := range p.file.authors {
-		same := func(j authz.Job) bool { return j.Kind == a.Kind && j.Name == a.Name }
-		change := Change{Action: update, Kind: "author", Name: a.Name}.to(string(a.Kind), a.Author+authz.InGroups(a.Groups))
+		same := func(j authors.Job) bool { return j.Kind == a.Kind && j.Name == a.Name }
+		change := Change{Action: update, Kind: "author", Name: a.Name}.to(string(a.Kind), a.Author+authors.InGroups(a.Groups))
 		switch i := slices.IndexFunc(current, same); {
-		case a.Kind == authz.View && p.leftOut(a.Name) != nil:
+		case a.Kind == authors.View && p.leftOut(a.Name) != nil:
 			continue
 		case i >= 0 && current[i].Author == a.Author && current[i].Groups == a.Groups && current[i].Host == a.Host && !changed[a.Name]:
 			continue
 		case i >= 0:
-			change.From = new(current[i].Author + authz.InGroups(current[i].Groups))
+			change.From = new(current[i].Author + authors.InGroups(current[i].Groups))
 		case !changed[a.Name] && !p.pending[a.Name]:
 			return a.at.invalid("%s has no job of kind %s, and the file creates none", a.Name, a.Kind)
 		}
@@ -137,7 +137,7 @@ func (p *planner) authors(ctx context.Context, c *ops.Client) error {
 		}
 		p.add(a.at, []Change{change}, func(ctx context.Context, c *ops.Client) error {
 			if !slices.ContainsFunc(applied, same) {
-				report, err := access.Jobs(ctx, c, authz.JobQuery{MetadataOnly: true})
+				report, err := access.Jobs(ctx, c, authors.JobQuery{MetadataOnly: true})
 				if applied = report.Jobs; err != nil {
 					return err
 				}

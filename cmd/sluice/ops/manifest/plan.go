@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
@@ -42,7 +42,7 @@ type Plan struct {
 
 	cluster Cluster
 	steps   []plannedStep
-	named   []authz.Job // the file's authors
+	named   []authors.Job // the file's authors
 	// failed holds the errors of the optional resources. Those have no further steps.
 	failed failures
 }

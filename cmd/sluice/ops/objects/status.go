@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
@@ -160,8 +160,8 @@ func Status(ctx context.Context, c *ops.Client, topics ...string) (Report, error
 	if others := r.untiered(topics); len(others) > 0 {
 		return r, notTiered(others[0])
 	}
-	for _, p := range c.ProblemsOfKind(ctx, host.RestoreRunning, calls.NoBackup) {
-		if r.Restoring = r.Restoring || p.Kind == host.RestoreRunning; len(topics) == 0 {
+	for _, p := range c.ProblemsOfKind(ctx, health.RestoreRunning, calls.NoBackup) {
+		if r.Restoring = r.Restoring || p.Kind == health.RestoreRunning; len(topics) == 0 {
 			r.NoBackup = append(r.NoBackup, p.Topics...)
 		}
 	}

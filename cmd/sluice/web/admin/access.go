@@ -12,8 +12,9 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/api"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/web/sso"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -89,7 +90,7 @@ func actorOf(r *http.Request) audit.Actor {
 
 // note adds an access of an HTTP caller to the client history.
 func note(b *api.Broker, actor audit.Actor, what uses.Access) {
-	b.Uses.Note(nil, new(uses.HTTPClient(actor)), what, 0)
+	b.Uses.Note(nil, new(clienthistory.HTTPClient(actor)), what, 0)
 }
 
 // effective returns a principal as ACLs see it at the cluster's feature level.
@@ -205,11 +206,11 @@ func (c *caller) find(ctx context.Context, q ask.Query) (*ask.Answer, error) {
 		return nil, err
 	}
 	answer, err := c.broker.FindWithinQuota(ctx, c.actor.Principal.String(), q)
-	what := uses.Read(name, kafkaproto.TopicID{})
+	what := clienthistory.Read(name, kafkaproto.TopicID{})
 	if t := c.broker.Controller.Image().Topic(name); t != nil {
 		what.TopicID = t.ID
 	}
-	c.broker.Uses.Note(nil, new(uses.HTTPClient(c.actor)), what, int64(answer.Bytes()))
+	c.broker.Uses.Note(nil, new(clienthistory.HTTPClient(c.actor)), what, int64(answer.Bytes()))
 	return answer, err
 }
 

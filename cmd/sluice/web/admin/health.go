@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
@@ -72,13 +72,13 @@ func (s State) text(verbose bool) string {
 func (s *Server) state(r *http.Request) State {
 	state := s.o.State()
 	state.Checks = slices.Clone(state.Checks)
-	for _, p := range host.Shorten(s.problems(r.URL.Query().Has("verbose"))) {
+	for _, p := range health.Shorten(s.problems(r.URL.Query().Has("verbose"))) {
 		state.Checks = append(state.Checks, Check{Name: fmt.Sprintf("%s (%s)", p.Kind, p.Severity), Note: p.String() + "; " + wording.Escape(p.Remedy)})
 	}
 	return state
 }
 
-func (s *Server) problems(current bool) []host.Problem {
+func (s *Server) problems(current bool) []health.Problem {
 	if s.o.Problems == nil {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/web/console"
 	"github.com/sluicelog/sluice/cmd/sluice/web/httpserver"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -40,7 +40,7 @@ type Options struct {
 	// State tells how far the broker is; it may be called at any time, from any goroutine.
 	State func() State
 	// Problems, if set, returns the sorted problems of the node. Unless current is true, it must not wait.
-	Problems func(current bool) []host.Problem
+	Problems func(current bool) []health.Problem
 	// Restart judges a broker, -1 being this one; known is false when there is none of that number. It is
 	// called while the broker serves.
 	Restart func(ctx context.Context, node kafkaproto.NodeID) (answer Restart, known bool)

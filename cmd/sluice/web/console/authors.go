@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -15,7 +15,7 @@ func authorList(r *request) (*page, error) {
 	if !r.console.o.ACLs {
 		return p.add(noAuthorizer), nil
 	}
-	report, err := access.Jobs(r.ctx, r.client, authz.JobQuery{})
+	report, err := access.Jobs(r.ctx, r.client, authors.JobQuery{})
 	if err != nil {
 		return p, err
 	}
@@ -24,7 +24,7 @@ func authorList(r *request) (*page, error) {
 	}
 	t := newTable("", "Work", "Author", "State", "")
 	t.Empty = r.nothing("No work runs for a user", "Views, acked retention, dead letters and mirrors run with the permissions of their authors.")
-	for _, j := range paginate(r, t, slices.DeleteFunc(report.Jobs, func(j authz.Job) bool { return !r.matches(j.Name, j.Author) })) {
+	for _, j := range paginate(r, t, slices.DeleteFunc(report.Jobs, func(j authors.Job) bool { return !r.matches(j.Name, j.Author) })) {
 		state := badged(badge{"Running", good})
 		if j.Stopped != "" {
 			state = badged(badge{"Stopped", bad}).noting(j.Stopped)
@@ -37,8 +37,8 @@ func authorList(r *request) (*page, error) {
 
 func takeOver(r *request) (*dialog, error) {
 	return &dialog{title: "Take over", back: to("Authors", "/security/authors"), plan: func() (*change, error) {
-		report, err := access.Jobs(r.ctx, r.client, authz.JobQuery{AsCaller: true})
-		i := slices.IndexFunc(report.Jobs, func(j authz.Job) bool { return string(j.Kind) == r.get("kind") && j.Name == r.get("name") })
+		report, err := access.Jobs(r.ctx, r.client, authors.JobQuery{AsCaller: true})
+		i := slices.IndexFunc(report.Jobs, func(j authors.Job) bool { return string(j.Kind) == r.get("kind") && j.Name == r.get("name") })
 		if i < 0 {
 			return nil, cmp.Or(err, ops.Errorf(ops.NotFound, "the work no longer exists"))
 		}

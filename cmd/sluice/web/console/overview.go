@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/logdirs"
@@ -90,7 +90,7 @@ func healthNotices(h *cluster.HealthReport) []block {
 
 // finding links a symptom to the page of the manual that solves it, and to the console's section on that subject.
 func finding(s cluster.Symptom) cell {
-	c, help := citing(sentence(s.Text)), host.KindOf(s.Kind).Page
+	c, help := citing(sentence(s.Text)), health.KindOf(s.Kind).Page
 	if len(c.Links) == 0 {
 		c.Links = []link{to(" How to fix it", "/docs/"+help)}
 	}

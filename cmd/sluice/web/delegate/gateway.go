@@ -15,8 +15,9 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/api"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
@@ -141,7 +142,7 @@ func (c *serverConn) Identity() authn.Identity {
 }
 
 func (c *serverConn) Client() uses.Client {
-	return uses.HTTPClient(audit.Actor{Addr: c.caller.Addr, UserAgent: c.caller.UserAgent, Cleartext: c.caller.Cleartext})
+	return clienthistory.HTTPClient(audit.Actor{Addr: c.caller.Addr, UserAgent: c.caller.UserAgent, Cleartext: c.caller.Cleartext})
 }
 
 func (c *serverConn) IdleProducer() (coord.Producer, bool) {

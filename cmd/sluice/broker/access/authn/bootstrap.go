@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -39,7 +40,7 @@ func parseBootstrap(text string) ([]meta.ScramCredential, error) {
 			}
 			fields[m[1]], closed, text = m[2]+m[3], m[4] == "]", text[len(m[0]):]
 		}
-		mechanism, _ := ScramMechanism(start[1])
+		mechanism, _ := scramkey.Mechanism(start[1])
 		credential, err := bootstrapCredential(mechanism, fields)
 		if err != nil {
 			return nil, fmt.Errorf("credential %d: %w", len(all)+1, err)
@@ -49,7 +50,7 @@ func parseBootstrap(text string) ([]meta.ScramCredential, error) {
 }
 
 func bootstrapCredential(mechanism meta.ScramMechanism, fields map[string]string) (meta.ScramCredential, error) {
-	c := meta.ScramCredential{User: fields["name"], Mechanism: mechanism, Iterations: meta.MinScramIterations, Salt: NewSalt()}
+	c := meta.ScramCredential{User: fields["name"], Mechanism: mechanism, Iterations: meta.MinScramIterations, Salt: scramkey.NewSalt()}
 	if text, ok := fields["iterations"]; ok {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < meta.MinScramIterations || n > meta.MaxScramIterations {
@@ -66,7 +67,7 @@ func bootstrapCredential(mechanism meta.ScramMechanism, fields map[string]string
 	}
 	switch password, encoded := fields["password"], fields["saltedpassword"]; {
 	case password != "" && encoded == "":
-		salted, err = SaltPassword(c, password)
+		salted, err = scramkey.SaltPassword(c, password)
 	case password == "" && encoded != "" && fields["salt"] != "":
 		salted, err = base64.StdEncoding.DecodeString(encoded)
 	default:

@@ -3,6 +3,7 @@ package authn
 import (
 	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -28,7 +29,7 @@ func (l *loader) controllerListener(settings scope) {
 		s.someRequireCertificate = config.NewResolver(settings.static).Layers().TLS(listener.Name).ClientAuth == "required" && listener.UsesTLS()
 	default: // The stored users of the brokers' mechanisms need no listener.
 		for _, name := range settings.list("sasl.enabled.mechanisms") {
-			if mechanism, ok := ScramMechanism(name); ok {
+			if mechanism, ok := scramkey.Mechanism(name); ok {
 				s.scram = append(s.scram, mechanism)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/kerberos"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
@@ -31,7 +32,7 @@ type kerberosLogin struct {
 func (l *loader) kerberos(settings scope, entries []JAASEntry) (*kerberosLogin, error) {
 	if len(entries) == 0 {
 		return nil, fmt.Errorf("add a Krb5LoginModule entry to %s or to the JAAS file, or set sasl.enabled.mechanisms "+
-			"(Kafka's default is GSSAPI) to %s, %s, %s or %s", settings.name("sasl.jaas.config"), ScramSHA256, ScramSHA512, Plain, OAuthBearer)
+			"(Kafka's default is GSSAPI) to %s, %s, %s or %s", settings.name("sasl.jaas.config"), scramkey.SHA256, scramkey.SHA512, Plain, OAuthBearer)
 	}
 	options := entries[0].Options
 	if options["keyTab"] == "" || options["principal"] == "" {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/kerberos"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -36,7 +37,7 @@ var builtinClasses = map[string][]string{
 }
 
 var loginModules = map[string]string{
-	Plain: PlainModule, ScramSHA256: ScramModule, ScramSHA512: ScramModule, OAuthBearer: OAuthModule, kerberos.Mechanism: KerberosModule,
+	Plain: PlainModule, scramkey.SHA256: ScramModule, scramkey.SHA512: ScramModule, OAuthBearer: OAuthModule, kerberos.Mechanism: KerberosModule,
 }
 
 // Options are what Load needs. All but Network are required.
@@ -153,7 +154,7 @@ func (s *Service) acceptUncertified(listener *Listener, plain []plainUsers, oaut
 	u := s.uncertified
 	u.plain, u.oauth = append(u.plain, plain...), append(u.oauth, oauth...)
 	for _, m := range listener.Mechanisms {
-		if mechanism, ok := ScramMechanism(m.Name); ok && !slices.Contains(u.scram, mechanism) {
+		if mechanism, ok := scramkey.Mechanism(m.Name); ok && !slices.Contains(u.scram, mechanism) {
 			u.scram = append(u.scram, mechanism)
 		}
 	}
@@ -205,7 +206,7 @@ func (l *loader) listener(settings scope, listener config.Listener) (*Listener, 
 	for _, name := range names {
 		if loginModules[name] == "" {
 			return nil, fmt.Errorf("SASL mechanism %s is not supported: set sasl.enabled.mechanisms to %s, %s, %s, %s or %s",
-				name, ScramSHA256, ScramSHA512, Plain, OAuthBearer, kerberos.Mechanism)
+				name, scramkey.SHA256, scramkey.SHA512, Plain, OAuthBearer, kerberos.Mechanism)
 		}
 		settings.mechanism = name
 		m := Mechanism{Name: name, MaxBytes: loaded.MaxBytes, MaxSession: settings.millis("connections.max.reauth.ms")}
@@ -254,7 +255,7 @@ func (l *loader) mechanism(settings scope, m *Mechanism) error {
 		m.Start = login.start
 		m.host = login.host
 	default:
-		mechanism, _ := ScramMechanism(m.Name)
+		mechanism, _ := scramkey.Mechanism(m.Name)
 		if !slices.Contains(s.scram, mechanism) {
 			s.scram = append(s.scram, mechanism)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/xdg-go/scram"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -117,7 +118,7 @@ func TestSettingsWithoutEffectAreReported(t *testing.T) {
 }
 
 func TestVerifyPassword(t *testing.T) {
-	salted, err := SaltPassword(meta.ScramCredential{Mechanism: meta.ScramSHA256, Iterations: 4096, Salt: []byte("abc")}, "s")
+	salted, err := scramkey.SaltPassword(meta.ScramCredential{Mechanism: meta.ScramSHA256, Iterations: 4096, Salt: []byte("abc")}, "s")
 	check(t, err)
 	s := newService(t, plainJAAS+PlainModule+` required username="broker" password="b" user_pat="p" user_empty="";`,
 		`sluice.bootstrap.scram=SCRAM-SHA-256=[name=admin,password="a,]"], SCRAM-SHA-512=[name=disabled,password=d],`+

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 )
@@ -21,13 +22,13 @@ func (s *Service) acceptsAny(credentials []meta.ScramCredential) bool {
 func (s *Service) scramNames() string {
 	var names []string
 	for _, mechanism := range s.scram {
-		names = append(names, scramVariants[mechanism].name)
+		names = append(names, scramkey.Variants[mechanism].Name)
 	}
 	return strings.Join(names, " or ")
 }
 
 func (s *Service) addScramAdvice() string {
-	return "sluice serve --add-scram '" + scramVariants[s.scram[0]].name + "=[name=NAME,password=PASSWORD]'"
+	return "sluice serve --add-scram '" + scramkey.Variants[s.scram[0]].Name + "=[name=NAME,password=PASSWORD]'"
 }
 
 // Lockout returns the reason and the remedy if SCRAM is the only way to log in and no user has a credential for it.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -23,7 +24,7 @@ func (s *Service) Revoked(listener string, id *Identity) bool {
 		return !s.current().hasPlainUser(listener, user)
 	}
 
-	mechanism, isScram := ScramMechanism(id.Mechanism)
+	mechanism, isScram := scramkey.Mechanism(id.Mechanism)
 	if !isScram {
 		return false
 	}

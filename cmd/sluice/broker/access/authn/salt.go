@@ -2,34 +2,16 @@ package authn
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/base32"
-	"math/big"
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
-const (
-	// saltBits is the size of the number that Kafka's tools write in base 36 as a salt.
-	saltBits  = 130
-	saltBytes = (saltBits + 7) / 8
-	// base32SaltLength is the length of the salts that release 0.2 generated.
-	base32SaltLength = 26
-)
-
-// NewSalt returns a random salt that looks like the salt of an unknown user.
-func NewSalt() []byte {
-	random := make([]byte, saltBytes)
-	_, _ = rand.Read(random) // It never fails.
-	return kafkaSalt(random)
-}
-
-func kafkaSalt(random []byte) []byte {
-	n := new(big.Int).SetBytes(random[:saltBytes])
-	return n.Rsh(n, saltBytes*8-saltBits).Append(nil, 36)
-}
+// base32SaltLength is the length of the salts that release 0.2 generated.
+const base32SaltLength = 26
 
 // isBase32Salt is false for Kafka's salts, which begin with 1 if they have this length.
 func isBase32Salt(c meta.ScramCredential) bool {
@@ -58,5 +40,5 @@ func (s *Service) decoySalt(image *meta.Image, hash []byte) []byte {
 	if survey.hasBase32 && hash[len(hash)-1]&1 == 1 {
 		return []byte(strings.ToLower(base32.StdEncoding.EncodeToString(hash)[:base32SaltLength]))
 	}
-	return kafkaSalt(hash)
+	return scramkey.SaltOf(hash)
 }

@@ -3,7 +3,6 @@ package authn
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/pbkdf2"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -14,43 +13,20 @@ import (
 
 	"github.com/xdg-go/scram"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
-var scramVariants = map[meta.ScramMechanism]struct {
-	name string
-	hash scram.HashGeneratorFcn
-}{
-	meta.ScramSHA256: {ScramSHA256, scram.SHA256},
-	meta.ScramSHA512: {ScramSHA512, scram.SHA512},
-}
-
-// ScramMechanism returns the number of a SCRAM mechanism.
-func ScramMechanism(name string) (meta.ScramMechanism, bool) {
-	for mechanism, variant := range scramVariants {
-		if variant.name == name {
-			return mechanism, true
-		}
-	}
-	return 0, false
-}
-
-// SaltPassword hashes a password with the mechanism, salt and iterations of c. Like Kafka it does not apply SASLprep.
-func SaltPassword(c meta.ScramCredential, password string) ([]byte, error) {
-	newHash := scramVariants[c.Mechanism].hash
-	return pbkdf2.Key(newHash, password, c.Salt, int(c.Iterations), newHash().Size())
-}
-
 // WithKeys returns c with the keys of a salted password (RFC 5802, section 3). If the mechanism is unknown or the
 // salted password has the wrong length, the keys stay empty and the credential fails its Check.
 func WithKeys(c meta.ScramCredential, salted []byte) meta.ScramCredential {
 	c.StoredKey, c.ServerKey = nil, nil
-	if variant, ok := scramVariants[c.Mechanism]; ok && len(salted) == variant.hash().Size() {
-		digest := variant.hash()
-		digest.Write(sign(variant.hash, salted, "Client Key"))
-		c.StoredKey, c.ServerKey = digest.Sum(nil), sign(variant.hash, salted, "Server Key")
+	if variant, ok := scramkey.Variants[c.Mechanism]; ok && len(salted) == variant.Hash().Size() {
+		digest := variant.Hash()
+		digest.Write(sign(variant.Hash, salted, "Client Key"))
+		c.StoredKey, c.ServerKey = digest.Sum(nil), sign(variant.Hash, salted, "Server Key")
 	}
 	return c
 }
@@ -68,14 +44,14 @@ func (s *Service) withPassword(ctx context.Context, c meta.ScramCredential, pass
 		return c, memory.ErrFull
 	}
 	defer turn.Release()
-	salted, err := SaltPassword(c, password)
+	salted, err := scramkey.SaltPassword(c, password)
 	return WithKeys(c, salted), err
 }
 
 // decoy returns a credential without keys, which no password matches. Its salt is the same on all brokers.
 func (s *Service) decoy(mechanism meta.ScramMechanism, name string) meta.ScramCredential {
 	image := s.image()
-	salt := s.decoySalt(image, sign(scramVariants[mechanism].hash, image.ScramSeed(), name))
+	salt := s.decoySalt(image, sign(scramkey.Variants[mechanism].Hash, image.ScramSeed(), name))
 	return meta.ScramCredential{Mechanism: mechanism, Iterations: meta.MinScramIterations, Salt: salt}
 }
 
@@ -112,7 +88,7 @@ func (x *scramExchange) step(ctx context.Context, message []byte) Step {
 		x.useToken = slices.ContainsFunc(fields[min(4, len(fields)):], func(extension string) bool {
 			return strings.EqualFold(extension, "tokenauth=true")
 		})
-		server, err := scramVariants[x.mechanism].hash.NewServer(x.lookup)
+		server, err := scramkey.Variants[x.mechanism].Hash.NewServer(x.lookup)
 		if err != nil {
 			return Step{Err: err}
 		}
@@ -164,7 +140,7 @@ func (x *scramExchange) explain(serverError string) error {
 
 func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
 	s := x.service
-	identity := Identity{Principal: userPrincipal(name), Mechanism: scramVariants[x.mechanism].name}
+	identity := Identity{Principal: userPrincipal(name), Mechanism: scramkey.Variants[x.mechanism].Name}
 	var c meta.ScramCredential
 	if x.useToken {
 		c = s.decoy(x.mechanism, "Token:"+name) // an equal salt would reveal that no user has this name

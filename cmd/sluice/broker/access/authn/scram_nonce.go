@@ -4,6 +4,8 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 )
 
 // scramOpening is the first message of each side.
@@ -38,7 +40,7 @@ func (x *scramExchange) converse(message string) (string, error) {
 	}
 
 	o := x.opening
-	hash := scramVariants[x.mechanism].hash
+	hash := scramkey.Variants[x.mechanism].Hash
 	sent, encoded, _ := strings.Cut(message, ",p=")
 	binding, nonce, _ := strings.Cut(sent, ",r=")
 	proof, err := base64.StdEncoding.DecodeString(encoded)

@@ -5,13 +5,15 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 )
 
 func TestScramNonces(t *testing.T) {
-	for mechanism, variant := range scramVariants {
-		s := newService(t, "sasl.enabled.mechanisms="+variant.name, "sluice.bootstrap.scram="+variant.name+"=[name=admin,password=a]")
+	for mechanism, variant := range scramkey.Variants {
+		s := newService(t, "sasl.enabled.mechanisms="+variant.Name, "sluice.bootstrap.scram="+variant.Name+"=[name=admin,password=a]")
 		stored := s.credential(mechanism, "admin")
-		salted, err := SaltPassword(stored, "a")
+		salted, err := scramkey.SaltPassword(stored, "a")
 		check(t, err)
 		start := func(user string) (Exchange, string) {
 			exchange := s.Listener("SASL_PLAINTEXT").Mechanisms[0].Start()
@@ -24,17 +26,17 @@ func TestScramNonces(t *testing.T) {
 			serverPart, _, _ := strings.Cut(strings.TrimPrefix(challenge, "r=abc"), ",")
 			expand := strings.NewReplacer("C", "abc", "S", serverPart).Replace
 			transcript := "n=" + user + ",r=abc," + challenge + ",c=biws,r=" + expand(signed)
-			proof := sign(variant.hash, salted, "Client Key")
-			subtle.XORBytes(proof, proof, sign(variant.hash, stored.StoredKey, transcript))
+			proof := sign(variant.Hash, salted, "Client Key")
+			subtle.XORBytes(proof, proof, sign(variant.Hash, stored.StoredKey, transcript))
 
 			final := []byte("c=biws,r=" + expand(sent) + ",p=" + base64.StdEncoding.EncodeToString(proof))
 			if replay, _ := start(user); replay(t.Context(), final).Err == nil {
-				t.Errorf("%s: a replay of the nonce %s is accepted", variant.name, sent)
+				t.Errorf("%s: a replay of the nonce %s is accepted", variant.Name, sent)
 			}
 			step := exchange(t.Context(), final)
-			verifier := "v=" + base64.StdEncoding.EncodeToString(sign(variant.hash, stored.ServerKey, transcript))
+			verifier := "v=" + base64.StdEncoding.EncodeToString(sign(variant.Hash, stored.ServerKey, transcript))
 			if (string(step.Challenge) == verifier) != (step.Identity != nil) {
-				t.Errorf("%s: the nonce %s got %+v", variant.name, sent, step)
+				t.Errorf("%s: the nonce %s got %+v", variant.Name, sent, step)
 			}
 			return step.Identity != nil
 		}
@@ -45,11 +47,11 @@ func TestScramNonces(t *testing.T) {
 		}
 		for _, form := range forms {
 			if got := accepts("admin", salted, form, form); got != (form == "CS" || form == "CCS") {
-				t.Errorf("%s: the nonce %s is accepted: %t", variant.name, form, got)
+				t.Errorf("%s: the nonce %s is accepted: %t", variant.Name, form, got)
 			}
 		}
 		if accepts("admin", salted, "CCS", "CS") || accepts("admin", salted[1:], "CCS", "CCS") || accepts("nobody", salted, "CCS", "CCS") {
-			t.Errorf("%s: the repeated nonce is accepted with a wrong proof", variant.name)
+			t.Errorf("%s: the repeated nonce is accepted with a wrong proof", variant.Name)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/kerberos"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -22,11 +23,9 @@ const userPrefix = "User:"
 
 func userPrincipal(name string) acl.Principal { return acl.NewPrincipal(userPrefix + name) }
 
-// The names of the SASL mechanisms.
+// The names of the SASL mechanisms. Package scramkey has those of SCRAM.
 const (
 	Plain       = "PLAIN"
-	ScramSHA256 = "SCRAM-SHA-256"
-	ScramSHA512 = "SCRAM-SHA-512"
 	OAuthBearer = "OAUTHBEARER"
 )
 
@@ -176,7 +175,7 @@ func (s *Service) VerifyPassword(ctx context.Context, user, password string) (Id
 		if got, err := s.withPassword(ctx, want, password); errors.Is(err, memory.ErrFull) {
 			return Identity{}, err
 		} else if err == nil && hmac.Equal(got.StoredKey, want.StoredKey) {
-			return Identity{Principal: userPrincipal(user), Mechanism: scramVariants[mechanism].name}, nil
+			return Identity{Principal: userPrincipal(user), Mechanism: scramkey.Variants[mechanism].Name}, nil
 		}
 	}
 	return Identity{}, passwordError(known)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -66,7 +67,7 @@ func (a *Authorizer) CheckNew(img *meta.Image, by acl.Principal, bindings ...acl
 		case b.Permission == acl.Block:
 			errs[i] = a.checkBlock(img, by, b)
 		default:
-			errs[i] = CheckGroup(b.Principal)
+			errs[i] = aclwire.CheckGroup(b.Principal)
 		}
 	}
 	return errs

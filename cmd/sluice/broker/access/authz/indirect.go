@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -72,7 +73,7 @@ func followJobs(img *meta.Image) (all []job) {
 	for _, scope := range scopes {
 		if topic := img.BrokerConfig(scope)[config.RegistryFollowKey]; topic != "" {
 			needs := []need{followNeed, {op: acl.Read, resource: acl.Topic(topic)}}
-			all = append(all, job{Job{Kind: SchemaFollowing, Name: topic, Target: scope}, img.FollowAuthor(scope), needs})
+			all = append(all, job{authors.Job{Kind: authors.SchemaFollowing, Name: topic, Target: scope}, img.FollowAuthor(scope), needs})
 		}
 	}
 	return all
@@ -83,7 +84,7 @@ func followJobs(img *meta.Image) (all []job) {
 func (a *Authorizer) Follower(img *meta.Image, topic string) (author *meta.Author, stop *StopError) {
 	jobs := followJobs(img)
 	if link := img.Mirrored(topic); link != nil && topic == meta.SchemasTopic {
-		jobs = append(jobs, job{Job{Name: topic}, img.Mirror(link.Mirror).Author(), []need{followNeed}})
+		jobs = append(jobs, job{authors.Job{Name: topic}, img.Mirror(link.Mirror).Author(), []need{followNeed}})
 	}
 	for _, work := range jobs {
 		if work.Name == topic && work.author != nil && stop == nil {
@@ -96,7 +97,7 @@ func (a *Authorizer) Follower(img *meta.Image, topic string) (author *meta.Autho
 // CopyAuthor returns the author for the copy of another cluster's job, and whether the copy then runs. The copy keeps the
 // job's author. The exception is a running job whose author this cluster neither allows nor denies that work, such as a
 // super user of the other cluster. Its copy keeps the current author while that one may run it, and otherwise gets owner.
-func (a *Authorizer) CopyAuthor(img *meta.Image, source Job, current, owner *meta.Author) (author *meta.Author, runs bool) {
+func (a *Authorizer) CopyAuthor(img *meta.Image, source authors.Job, current, owner *meta.Author) (author *meta.Author, runs bool) {
 	j, needs, original := a.judge(img), needsOf(img, source), source.Recorded(img)
 	denied := func(n need) bool {
 		actor := ActorOf(original)
@@ -118,13 +119,13 @@ func (a *Authorizer) CopyAuthor(img *meta.Image, source Job, current, owner *met
 }
 
 // needsOf returns the permissions that another cluster's job needs on this one, except those for record copies.
-func needsOf(img *meta.Image, j Job) []need {
+func needsOf(img *meta.Image, j authors.Job) []need {
 	switch j.Kind {
-	case View:
+	case authors.View:
 		return []need{{op: acl.Read, resource: acl.Topic(j.Target)}}
-	case DeadLetters:
+	case authors.DeadLetters:
 		return letterNeeds(img, j.Target)
-	case ShareFilter:
+	case authors.ShareFilter:
 		work, _ := filterJob(img, j.Name, AckedTopics(img)[j.Name])
 		return work.needs
 	}

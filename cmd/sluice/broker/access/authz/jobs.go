@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -27,7 +28,7 @@ type need struct {
 
 // job is work that brokers do for an author, who is nil if none was recorded.
 type job struct {
-	Job
+	authors.Job
 	author *meta.Author
 	needs  []need
 }
@@ -38,9 +39,9 @@ func topicJob(img *meta.Image, t *meta.Topic) (j job, ok bool) {
 	case t == nil:
 	case t.IsView():
 		source := img.Source(t).Name
-		return job{Job{Kind: View, Name: t.Name, Target: source}, t.Author(), []need{{op: acl.Read, resource: acl.Topic(source)}}}, true
+		return job{authors.Job{Kind: authors.View, Name: t.Name, Target: source}, t.Author(), []need{{op: acl.Read, resource: acl.Topic(source)}}}, true
 	case t.HasAckedRetention():
-		return job{Job{Kind: AckedRetention, Name: t.Name}, t.Author(), []need{{op: acl.Delete, resource: acl.Topic(t.Name)}}}, true
+		return job{authors.Job{Kind: authors.AckedRetention, Name: t.Name}, t.Author(), []need{{op: acl.Delete, resource: acl.Topic(t.Name)}}}, true
 	}
 	return j, false
 }
@@ -70,7 +71,7 @@ func lettersJob(img *meta.Image, group string, consumed []string) (j job, ok boo
 	if letters == "" {
 		return j, false
 	}
-	j = job{Job{Kind: DeadLetters, Name: group, Target: letters}, img.DeadLetterAuthor(group), letterNeeds(img, letters)}
+	j = job{authors.Job{Kind: authors.DeadLetters, Name: group, Target: letters}, img.DeadLetterAuthor(group), letterNeeds(img, letters)}
 	if copiesRecords(img, group) {
 		for _, topic := range consumed {
 			j.needs = append(j.needs, copyNeed(topic))
@@ -99,7 +100,7 @@ func AckedTopics(img *meta.Image) map[string][]string {
 
 // filterJob returns the job of a group whose filter skips records of the given topics, which then delete them.
 func filterJob(img *meta.Image, group string, acked []string) (j job, ok bool) {
-	j = job{Job: Job{Kind: ShareFilter, Name: group, Target: img.GroupConfig(group)[config.ShareFilterKey]}, author: img.FilterAuthor(group)}
+	j = job{Job: authors.Job{Kind: authors.ShareFilter, Name: group, Target: img.GroupConfig(group)[config.ShareFilterKey]}, author: img.FilterAuthor(group)}
 	for _, topic := range acked {
 		j.needs = append(j.needs, need{op: acl.Delete, resource: acl.Topic(topic)})
 	}
@@ -108,7 +109,7 @@ func filterJob(img *meta.Image, group string, acked []string) (j job, ok bool) {
 
 // mirrorJob lists what a mirror needs continuously. Its status reports the permissions that single changes need.
 func mirrorJob(img *meta.Image, m *meta.Mirror) job {
-	j := job{Job: Job{Kind: Mirror, Name: m.Name, Target: m.Pattern}, author: m.Author()}
+	j := job{Job: authors.Job{Kind: authors.Mirror, Name: m.Name, Target: m.Pattern}, author: m.Author()}
 	for _, t := range img.MirroredBy(m.Name) {
 		j.needs = append(j.needs, need{op: acl.Write, resource: acl.Topic(t.Name), always: true})
 		if t.Name == meta.SchemasTopic {
@@ -133,8 +134,6 @@ type StopError struct {
 	View string
 }
 
-const deletedSuffix = " is a deleted user"
-
 func (e *StopError) Error() string {
 	author := fmt.Sprintf("its author %q", e.Principal)
 	if e.View != "" {
@@ -144,7 +143,7 @@ func (e *StopError) Error() string {
 		return author + " is blocked"
 	}
 	if e.Deleted {
-		return author + deletedSuffix
+		return author + authors.DeletedSuffix
 	}
 	return fmt.Sprintf("%s lacks %s permission on %s %s", author, e.Operation, strings.ToLower(e.Resource.Type.String()), e.Resource.Name)
 }
@@ -211,11 +210,11 @@ func (j judge) allows(actor audit.Actor, op acl.Operation, resource acl.Resource
 
 // stop returns the reason why a job must not run, or nil. A job that reads a view stops with that view.
 func (j judge) stop(work job) *StopError {
-	if stop := j.check(work.author, work.needs...); stop != nil || work.Kind == View {
+	if stop := j.check(work.author, work.needs...); stop != nil || work.Kind == authors.View {
 		return stop
 	}
 	for _, n := range work.needs {
-		if view, _ := topicJob(j.img, j.img.Topic(n.resource.Name)); n.op == acl.Read && view.Kind == View {
+		if view, _ := topicJob(j.img, j.img.Topic(n.resource.Name)); n.op == acl.Read && view.Kind == authors.View {
 			if stop := j.stop(view); stop != nil {
 				stop.View = view.Name
 				return stop

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -13,17 +14,8 @@ import (
 
 const userPrefix = "User:"
 
-// NameReport says what a principal matches. The name of a certificate or an OAuth token is stored nowhere, so a name that
-// matches nothing can still be right.
-type NameReport struct {
-	// Matches has phrases such as "2 ACLs".
-	Matches []string `json:"matches,omitempty"`
-	// Warning explains why another name may be meant.
-	Warning string `json:"warning,omitempty"`
-}
-
 // MatchName looks for a principal in the metadata, in super.users, among the PLAIN users and among the logins.
-func (a *Authorizer) MatchName(img *meta.Image, principal string, plainUsers []string, logins []activity.Login) (report NameReport) {
+func (a *Authorizer) MatchName(img *meta.Image, principal string, plainUsers []string, logins []activity.Login) (report authors.NameReport) {
 	var known []string
 	count := func(noun string, principals []string) {
 		n := int64(0)

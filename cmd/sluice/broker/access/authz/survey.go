@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
@@ -11,7 +12,7 @@ import (
 
 // Survey evaluates a JobQuery on one metadata image.
 type Survey struct {
-	query      JobQuery
+	query      authors.JobQuery
 	caller     *meta.Author
 	now, after judge
 	// Consumed has the topics of the groups that CopyingGroups returns, as far as the caller has found them.
@@ -19,7 +20,7 @@ type Survey struct {
 }
 
 // Survey prepares a query of a caller.
-func (a *Authorizer) Survey(img *meta.Image, q JobQuery, caller *meta.Author) *Survey {
+func (a *Authorizer) Survey(img *meta.Image, q authors.JobQuery, caller *meta.Author) *Survey {
 	s := &Survey{query: q, caller: caller, now: a.judge(img), Consumed: make(map[string][]string)}
 	s.after = s.now
 	s.after.deletedUsers = q.DeletedUsers
@@ -27,12 +28,12 @@ func (a *Authorizer) Survey(img *meta.Image, q JobQuery, caller *meta.Author) *S
 		s.after.acls = s.after.acls.With(acl.BlockOf(q.Block))
 	}
 	deleted := make(map[uint64]bool)
-	for rest := q.DeletedACLs; len(rest) >= digestBytes; rest = rest[digestBytes:] {
+	for rest := q.DeletedACLs; len(rest) >= authors.DigestBytes; rest = rest[authors.DigestBytes:] {
 		deleted[binary.BigEndian.Uint64(rest)] = true
 	}
 	if len(deleted) > 0 {
 		for _, b := range s.now.acls.All() {
-			if deleted[digestOf(b)] {
+			if deleted[authors.DigestOf(b)] {
 				s.after.acls = s.after.acls.Without(b)
 			}
 		}
@@ -81,7 +82,7 @@ func (s *Survey) all() (all []job) {
 	return append(all, followJobs(img)...)
 }
 
-func (s *Survey) describe(j job) Job {
+func (s *Survey) describe(j job) authors.Job {
 	if j.author != nil {
 		j.Author, j.Host, j.Groups = j.author.Principal, j.author.Host, j.author.Groups
 		j.SuperUser = j.author.Identity().ListedIn(s.now.policy.SuperUsers)
@@ -96,8 +97,8 @@ func (s *Survey) describe(j job) Job {
 }
 
 // Jobs returns the result of the query.
-func (s *Survey) Jobs() []Job {
-	found := []Job{}
+func (s *Survey) Jobs() []authors.Job {
+	found := []authors.Job{}
 	deletes := len(s.query.DeletedACLs)+len(s.query.DeletedUsers)+len(s.query.Block) > 0
 	for _, j := range s.all() {
 		if described := s.describe(j); !deletes || described.Stopped != "" && s.now.stop(j) == nil {
@@ -108,9 +109,9 @@ func (s *Survey) Jobs() []Job {
 }
 
 // Using returns the jobs that perform an operation on a resource. For Read, that includes the job of a view or a group itself.
-func (s *Survey) Using(op acl.Operation, resource acl.Resource) (found []Job) {
+func (s *Survey) Using(op acl.Operation, resource acl.Resource) (found []authors.Job) {
 	for _, j := range s.all() {
-		own := j.Kind == View && resource == acl.Topic(j.Name) || (j.Kind == DeadLetters || j.Kind == ShareFilter) && resource == acl.Group(j.Name)
+		own := j.Kind == authors.View && resource == acl.Topic(j.Name) || (j.Kind == authors.DeadLetters || j.Kind == authors.ShareFilter) && resource == acl.Group(j.Name)
 		if own && op == acl.Read || slices.ContainsFunc(j.needs, func(n need) bool { return n.op == op && n.resource == resource }) {
 			found = append(found, s.describe(j))
 		}

@@ -75,6 +75,3 @@ func (a *Account) Throttled(kind quota.Kind, delay time.Duration) {
 		a.meter.usageOf(kind, a.rules[kind]).Throttled += delay
 	}
 }
-
-// Exceeded is part of the message of a POLICY_VIOLATION that rejects an HTTP caller above its quota.
-const Exceeded = " quota: try again in "

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -164,12 +165,12 @@ func (d *delays) warnOfLowDisk(topic string, broker kafkaproto.NodeID) {
 	}
 }
 
-func (d *delays) problems() (all []host.Problem) {
+func (d *delays) problems() (all []health.Problem) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.shortened, func(_ string, at time.Duration) bool { return d.env.Clock.Steady()-at > warningInterval })
 	for topic := range d.shortened {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: "retention_shortened", Topics: []string{topic}, Remedy: "enlarge the disk of the broker that the leader's log names",
 			Text: "a disk is low, so finished records are deleted before their retention.acked.delay.ms and cannot be replayed",
 		})

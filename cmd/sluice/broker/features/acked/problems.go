@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -44,7 +44,7 @@ func (r *Retention) causes() string {
 	for _, b := range *r.blocked.Load() {
 		text := fmt.Sprintf("group %.200q blocks deletion from topic %s: %s", b.group, b.partition.Topic, b.reason)
 		if b.reason == reasonAuthor {
-			text = fmt.Sprintf("the author of the acked retention of topic %s may not delete from it (%s)", b.partition.Topic, authz.Remedy)
+			text = fmt.Sprintf("the author of the acked retention of topic %s may not delete from it (%s)", b.partition.Topic, authors.Remedy)
 		}
 		if !slices.Contains(notes, text) {
 			notes = append(notes, text)
@@ -58,9 +58,9 @@ func (r *Retention) causes() string {
 }
 
 // Problems implements host.Part.
-func (r *Retention) Problems() (all []host.Problem) {
+func (r *Retention) Problems() (all []health.Problem) {
 	for _, b := range *r.blocked.Load() {
-		p := host.Problem{
+		p := health.Problem{
 			Kind: "retention_blocked", Group: b.group,
 			Topics: []string{fmt.Sprintf("%s/%d", b.partition.Topic, b.partition.Partition)},
 			Text:   fmt.Sprintf("group %.200q blocks acked retention, because %s", b.group, b.reason),
@@ -68,11 +68,11 @@ func (r *Retention) Problems() (all []host.Problem) {
 		}
 		switch b.reason {
 		case reasonAuthor:
-			p.Text, p.Remedy = "acked retention is blocked, because "+b.reason, authz.Remedy
+			p.Text, p.Remedy = "acked retention is blocked, because "+b.reason, authors.Remedy
 		case reasonUnavailable: // normal during a failover
-			p.Kind, p.Severity, p.Remedy = "retention_unknown", host.Warning, "start the brokers that are down; the broker retries"
+			p.Kind, p.Severity, p.Remedy = "retention_unknown", health.Warning, "start the brokers that are down; the broker retries"
 		}
 		all = append(all, p)
 	}
-	return host.Merge(append(all, r.delays.problems()...))
+	return health.Merge(append(all, r.delays.problems()...))
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -26,11 +26,11 @@ type sourceJobs struct {
 }
 
 type jobList struct {
-	jobs     map[[2]string]authz.Job // by kind and name
-	complete bool                    // A source without an authorizer lists only the jobs that have authors.
+	jobs     map[[2]string]authors.Job // by kind and name
+	complete bool                      // A source without an authorizer lists only the jobs that have authors.
 }
 
-func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authz.JobQuery) sourceJobs {
+func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authors.JobQuery) sourceJobs {
 	return sourceJobs{r, m, make(networkLock, 1), sync.OnceValues(func() (all jobList, err error) {
 		resp, err := calls.JobsRequest(q).RequestWith(ctx, r.source)
 		if err == nil {
@@ -44,7 +44,7 @@ func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authz.JobQuer
 		case resp == nil || !calls.Jobs.Has(&resp.UnknownTags):
 			return all, nil
 		}
-		all = jobList{make(map[[2]string]authz.Job), err == nil}
+		all = jobList{make(map[[2]string]authors.Job), err == nil}
 		report, err := calls.Jobs.Get(&resp.UnknownTags)
 		for _, j := range report.Jobs {
 			all.jobs[[2]string{string(j.Kind), j.Name}] = j
@@ -54,13 +54,13 @@ func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authz.JobQuer
 }
 
 // author returns the author for the copy of a job. Job.Stopped is set if the source has stopped the job.
-func (s sourceJobs) author(img *meta.Image, j *authz.Job, current *meta.Author) (author *meta.Author, runs bool, err error) {
+func (s sourceJobs) author(img *meta.Image, j *authors.Job, current *meta.Author) (author *meta.Author, runs bool, err error) {
 	s.listing.Lock()
 	all, err := s.list()
 	s.listing.Unlock()
 	if source, ok := all.jobs[[2]string{string(j.Kind), j.Name}]; ok {
 		*j = source
-	} else if all.complete && j.Kind != authz.ShareFilter { // a filter is a job only under acked retention
+	} else if all.complete && j.Kind != authors.ShareFilter { // a filter is a job only under acked retention
 		err = errors.New("the source does not report its author yet; try again")
 	}
 	if err != nil {
@@ -76,11 +76,11 @@ func (s sourceJobs) author(img *meta.Image, j *authz.Job, current *meta.Author) 
 // ofTopic returns the author for a view or a topic with acked retention, or nil. A view that would run here although it is
 // not known to run on the source must not be created.
 func (s sourceJobs) ofTopic(img *meta.Image, name string, settings map[string]string, found *notes) (author *meta.Author, create bool) {
-	j, local := authz.Job{Kind: authz.View, Name: name, Target: settings[config.ViewSource]}, img.Topic(name)
+	j, local := authors.Job{Kind: authors.View, Name: name, Target: settings[config.ViewSource]}, img.Topic(name)
 	if j.Target == "" && settings[retentionPolicy] != acked {
 		return nil, true
 	} else if j.Target == "" {
-		j.Kind = authz.AckedRetention
+		j.Kind = authors.AckedRetention
 	}
 	if local != nil {
 		author = local.Author()
@@ -89,9 +89,9 @@ func (s sourceJobs) ofTopic(img *meta.Image, name string, settings map[string]st
 	if img.FeatureLevel() < feature.Level6 {
 		author, runs = nil, true
 	}
-	isNewView := local == nil && j.Kind == authz.View
+	isNewView := local == nil && j.Kind == authors.View
 	if j.Stopped != "" && runs && isNewView {
-		err = fmt.Errorf("not copied, because the source has stopped this view: %s; delete it there, or %s", j.Stopped, authz.Remedy)
+		err = fmt.Errorf("not copied, because the source has stopped this view: %s; delete it there, or %s", j.Stopped, authors.Remedy)
 	} else if j.Stopped != "" {
 		found.warnf(name, "", "on the source, %s", j.State())
 	}
@@ -102,16 +102,16 @@ func (s sourceJobs) ofTopic(img *meta.Image, name string, settings map[string]st
 // ofGroup sets the authors of a change to a group's settings. If only an author differs, it repeats that setting.
 func (s sourceJobs) ofGroup(img *meta.Image, change *meta.AlterResource, found *notes) error {
 	for _, job := range []struct {
-		kind    authz.JobKind
+		kind    authors.JobKind
 		key     string
 		level   feature.Level
 		current *meta.Author
 		next    **meta.Author
 	}{
-		{authz.DeadLetters, config.DeadLetterTopicKey, feature.Level5, img.DeadLetterAuthor(change.Name), &change.DeadLetterAuthor},
-		{authz.ShareFilter, config.ShareFilterKey, feature.Level6, img.FilterAuthor(change.Name), &change.Author},
+		{authors.DeadLetters, config.DeadLetterTopicKey, feature.Level5, img.DeadLetterAuthor(change.Name), &change.DeadLetterAuthor},
+		{authors.ShareFilter, config.ShareFilterKey, feature.Level6, img.FilterAuthor(change.Name), &change.Author},
 	} {
-		j := authz.Job{Kind: job.kind, Name: change.Name}
+		j := authors.Job{Kind: job.kind, Name: change.Name}
 		at := slices.IndexFunc(change.Ops, func(op meta.AlterOp) bool { return op.Name == job.key })
 		if at >= 0 && change.Ops[at].Value != nil {
 			j.Target = *change.Ops[at].Value

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/hostwatch"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/kerberos"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
@@ -110,9 +111,9 @@ func mechanismOf(n network.Network, login *mirrors.SASL) (sasl.Mechanism, error)
 	switch login.Mechanism {
 	case authn.Plain:
 		return plain.Auth{User: login.User, Pass: login.Password}.AsMechanism(), nil
-	case authn.ScramSHA256:
+	case scramkey.SHA256:
 		return auth.AsSha256Mechanism(), nil
-	case authn.ScramSHA512:
+	case scramkey.SHA512:
 		return auth.AsSha512Mechanism(), nil
 	case kerberos.Mechanism:
 		return kerberos.Import(login.User, login.Password, n, clock.System)

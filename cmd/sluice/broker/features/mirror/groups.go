@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
@@ -136,7 +136,7 @@ func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32,
 		r.held.positions.Reset(nil)
 		return nil
 	}
-	c := groupCopy{r: r, m: m, final: final, marks: r.image.Load().FeatureLevel() >= feature.Level6, jobs: r.sourceJobs(ctx, m, authz.JobQuery{})}
+	c := groupCopy{r: r, m: m, final: final, marks: r.image.Load().FeatureLevel() >= feature.Level6, jobs: r.sourceJobs(ctx, m, authors.JobQuery{})}
 	before, err := r.source.coordinators(ctx, m)
 	if err == nil {
 		err = c.list(ctx, shards)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -63,7 +64,7 @@ func (s *Service) Collect(sink host.Sink) {
 }
 
 // Problems implements host.Part. A mirror that is not active is not expected to copy, and has none.
-func (s *Service) Problems() (all []host.Problem) {
+func (s *Service) Problems() (all []health.Problem) {
 	img := s.image.Load()
 	for m := range img.Mirrors() {
 		if m.State != mirrors.Active {
@@ -71,21 +72,21 @@ func (s *Service) Problems() (all []host.Problem) {
 		}
 		r, err := s.runner(m.Name)
 		if err != nil {
-			all = append(all, host.Problem{Kind: "mirror_stopped", Text: "mirror " + m.Name + " cannot start",
+			all = append(all, health.Problem{Kind: "mirror_stopped", Text: "mirror " + m.Name + " cannot start",
 				Remedy: "replace its connection settings with sluice mirror alter " + m.Name})
 			continue
 		}
 		partitions := r.partitionProblems(img, m)
 		all = slices.Concat(all, partitions, r.heldProblems(), r.blockProblems())
 		failures := slices.DeleteFunc(slices.Clone(r.failures()), func(n mirrors.Note) bool { // A stopped topic is listed once.
-			return slices.ContainsFunc(partitions, func(p host.Problem) bool {
-				return p.Kind == "mirror_stopped" && n.Group == "" && host.TopicOf(p.Topics[0]) == n.Topic
+			return slices.ContainsFunc(partitions, func(p health.Problem) bool {
+				return p.Kind == "mirror_stopped" && n.Group == "" && health.TopicOf(p.Topics[0]) == n.Topic
 			})
 		})
 		if len(failures) > 0 {
 			n := failures[0]
 			_, cause := classify(n)
-			p := host.Problem{Kind: "mirror_incomplete", Text: fmt.Sprintf("mirror %s fails to copy (%s)", m.Name, cause),
+			p := health.Problem{Kind: "mirror_incomplete", Text: fmt.Sprintf("mirror %s fails to copy (%s)", m.Name, cause),
 				Remedy: "correct each cause that sluice mirror status " + m.Name + " shows; the mirror retries", Group: n.Group}
 			if n.Topic != "" {
 				p.Topics = []string{n.Topic}
@@ -97,10 +98,10 @@ func (s *Service) Problems() (all []host.Problem) {
 }
 
 // blockProblems reports a user who can read the copy, although the source has blocked that user.
-func (r *runner) blockProblems() (all []host.Problem) {
+func (r *runner) blockProblems() (all []health.Problem) {
 	for _, n := range r.topicNotes.get() {
 		if k, text := classify(n); k == missedBlock {
-			all = append(all, host.Problem{
+			all = append(all, health.Problem{
 				Kind: "block_not_copied", Text: fmt.Sprintf("mirror %s: %s", r.name, text),
 				Remedy: fmt.Sprintf("if the user owns the mirror or is a super user, run sluice acl take-over --mirror %[1]s as another super user; "+
 					"otherwise correct the cause that sluice mirror status %[1]s shows", r.name),
@@ -111,10 +112,10 @@ func (r *runner) blockProblems() (all []host.Problem) {
 }
 
 // partitionProblems returns at most one problem of each kind for a topic, with the reason of its first partition.
-func (r *runner) partitionProblems(img *meta.Image, m *meta.Mirror) (all []host.Problem) {
+func (r *runner) partitionProblems(img *meta.Image, m *meta.Mirror) (all []health.Problem) {
 	index := make(map[[2]string]int)
 	for _, p := range r.ledPartitions(img, m.Name) {
-		row, problem := r.copier.status(img, m, p), host.Problem{}
+		row, problem := r.copier.status(img, m, p), health.Problem{}
 		switch cause, remedy, _ := strings.Cut(row.Reason, "; "); {
 		case row.State == mirrors.Stopped:
 			problem.Kind, problem.Text = "mirror_stopped", fmt.Sprintf("mirror %s has stopped copying (%s)", m.Name, cause)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host/barrier"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
@@ -37,9 +37,9 @@ type held struct {
 	starts    barrier.Barrier[kafkaproto.PartitionID, kafkaproto.Offset]
 }
 
-func (r *runner) heldProblems() []host.Problem {
+func (r *runner) heldProblems() []health.Problem {
 	now, subject, remedy := r.o.Clock.Steady(), "mirror "+r.name, "correct what sluice mirror status "+r.name+" shows, raise its throttle, or add disk space"
-	return host.Merge(append(r.held.positions.Problems(now, holdWarning, subject, remedy), r.held.starts.Problems(now, holdWarning, subject, remedy)...))
+	return health.Merge(append(r.held.positions.Problems(now, holdWarning, subject, remedy), r.held.starts.Problems(now, holdWarning, subject, remedy)...))
 }
 
 // readProgress compares the copy with the source. That includes the topics and partitions that are yet to be created here.

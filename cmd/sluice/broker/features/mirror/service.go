@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -197,9 +198,9 @@ func (s *Service) require(m *meta.Mirror, op acl.Operation, resource acl.Resourc
 
 func (s *Service) ownerRevoked(m *meta.Mirror) error {
 	if s.o.Controller.Image().ACLs().BlockOn(m.Author().Identity()) != nil {
-		return stopf("the mirror's owner %s is blocked; %s", m.Owner, authz.Remedy)
+		return stopf("the mirror's owner %s is blocked; %s", m.Owner, authors.Remedy)
 	}
-	return stopf("the mirror's owner %s is a deleted user; %s", m.Owner, authz.Remedy)
+	return stopf("the mirror's owner %s is a deleted user; %s", m.Owner, authors.Remedy)
 }
 
 // led returns a partition if this broker serves it.

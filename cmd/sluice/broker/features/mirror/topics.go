@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -77,7 +77,7 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 	// A further pass handles a view whose source is new, a topic with both new partitions and new settings, and a
 	// race with another broker.
 	const passes = 3
-	s := topicSync{r: r, m: m, source: all, defaults: localDefaults(r.o.Config), jobs: r.sourceJobs(ctx, m, authz.JobQuery{MetadataOnly: true})}
+	s := topicSync{r: r, m: m, source: all, defaults: localDefaults(r.o.Config), jobs: r.sourceJobs(ctx, m, authors.JobQuery{MetadataOnly: true})}
 	for pass := 1; pass <= passes; pass++ {
 		s.again, s.last = nil, pass == passes
 		for chunk := range slices.Chunk(names, perRequest) {

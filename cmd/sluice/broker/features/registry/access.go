@@ -6,9 +6,10 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/rules"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/log/schema/field"
@@ -37,7 +38,7 @@ func (c *call) require(op acl.Operation, subject string) error {
 }
 
 func (c *call) note(what uses.Access) {
-	c.registry.o.Uses.Note(nil, new(uses.HTTPClient(c.actor)), what, 0)
+	c.registry.o.Uses.Note(nil, new(clienthistory.HTTPClient(c.actor)), what, 0)
 }
 
 // noteReadByID adds the subject through which the caller reads a definition to the client history. That is the subject that

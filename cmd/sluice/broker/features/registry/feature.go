@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/schema/field"
@@ -91,10 +92,10 @@ func NewFields(c clock.Clock) *Fields {
 var errStarting = errors.New("the broker is starting")
 
 // Problems implements host.Part.
-func (f *Fields) Problems() (all []host.Problem) {
+func (f *Fields) Problems() (all []health.Problem) {
 	missing := f.Missing()
 	for _, topic := range slices.Sorted(maps.Keys(missing)) {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind: "schema_missing", Topics: []string{topic}, Remedy: field.Remedy,
 			Text: "field filters wait at, and lookups skip, records with " + missing[topic],
 		})

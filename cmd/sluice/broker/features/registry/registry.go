@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/config"
@@ -45,9 +45,9 @@ type Options struct {
 	Catalog *catalog.Catalog
 	// Following returns the topic that the registry follows in an image, or "".
 	Following  func(*meta.Image) string
-	Authorizer *authz.Authorizer // nil allows everything
-	Audit      *audit.Log        // may be nil
-	Uses       *uses.Recorder    // may be nil
+	Authorizer *authz.Authorizer       // nil allows everything
+	Audit      *audit.Log              // may be nil
+	Uses       *clienthistory.Recorder // may be nil
 	// Static, if set, and Node let the authorizers of other nodes forbid administrative requests.
 	Static *config.Static
 	Node   kafkaproto.NodeID

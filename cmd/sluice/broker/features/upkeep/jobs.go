@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/jobs"
 )
@@ -35,14 +36,14 @@ type failingJobs struct {
 }
 
 // Problems implements host.Part.
-func (j failingJobs) Problems() (all []host.Problem) {
+func (j failingJobs) Problems() (all []health.Problem) {
 	for _, f := range j.tracker.Failures() {
 		if !f.Lasting {
 			continue
 		}
 
 		name := strings.ReplaceAll(f.Name, "_", " ")
-		p := host.Problem{
+		p := health.Problem{
 			Kind:   "background_job_failing",
 			Text:   fmt.Sprintf("%s keeps failing on node %d%s", name, j.node, cause(f.Err)),
 			Remedy: fmt.Sprintf("correct the error in the log of node %d; the node retries, and needs no restart", j.node),

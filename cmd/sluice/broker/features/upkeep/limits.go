@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto/capacity"
@@ -174,7 +175,7 @@ func withLargestUser(snapshot capacity.Use, uses []capacity.Use, img *meta.Image
 }
 
 // Problems implements host.Part.
-func (s *sampler) Problems() []host.Problem { return s.last.Load().problems }
+func (s *sampler) Problems() []health.Problem { return s.last.Load().problems }
 
 // Collect implements host.Part.
 func (s *sampler) Collect(sink host.Sink) {

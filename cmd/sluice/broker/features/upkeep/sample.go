@@ -3,7 +3,7 @@ package upkeep
 import (
 	"fmt"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/capacity"
 )
@@ -12,7 +12,7 @@ import (
 type sample struct {
 	node      kafkaproto.NodeID
 	ratios    map[capacity.Limit]float64 // the highest of each limit
-	problems  []host.Problem
+	problems  []health.Problem
 	producers int64
 }
 
@@ -27,7 +27,7 @@ func (s *sample) add(use capacity.Use) {
 	}
 }
 
-func (s *sample) warning(use capacity.Use) host.Problem {
+func (s *sample) warning(use capacity.Use) health.Problem {
 	row := limits[use.Limit]
 	what := row.what
 	if use.Detail != "" {
@@ -37,7 +37,7 @@ func (s *sample) warning(use capacity.Use) host.Problem {
 		what += fmt.Sprint(" on node ", s.node)
 	}
 
-	p := host.Problem{
+	p := health.Problem{
 		Kind:   "limit_near",
 		Text:   fmt.Sprintf("%d %% of the limit for %s is used", 100*use.Used/use.Max, what),
 		Remedy: row.remedy,

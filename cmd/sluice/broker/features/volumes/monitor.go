@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
@@ -127,7 +128,7 @@ func (m *Monitor) Collect(sink host.Sink) {
 }
 
 // Problems implements host.Part.
-func (m *Monitor) Problems() (all []host.Problem) {
+func (m *Monitor) Problems() (all []health.Problem) {
 	node := fmt.Sprint("node ", m.env.Controller.NodeID())
 	if s := m.last.Load(); s.filling && !m.env.Store.LowOnSpace() { // A full disk is an error of its own.
 		text := fmt.Sprintf("the disk of %s can take less than %s more before records are rejected", node, wording.Bytes(lowMark(s.data.size)))
@@ -135,11 +136,11 @@ func (m *Monitor) Problems() (all []host.Problem) {
 		if !m.env.Config.Static().IsDedicatedController() {
 			text += fmt.Sprintf(" (%s left)", wording.Bytes(s.headroom))
 		}
-		all = append(all, host.Problem{Kind: "disk_filling", Text: text, Remedy: fmt.Sprintf(host.FreeSpace, node)})
+		all = append(all, health.Problem{Kind: "disk_filling", Text: text, Remedy: fmt.Sprintf(health.FreeSpace, node)})
 	}
 
 	if m.sharing != "" {
-		all = append(all, host.Problem{
+		all = append(all, health.Problem{
 			Kind:   "wal_volume_shared",
 			Text:   fmt.Sprintf("sluice.wal.dir of %s is on %s, not on a volume of its own", node, m.sharing),
 			Remedy: SharingRemedy,
@@ -148,7 +149,7 @@ func (m *Monitor) Problems() (all []host.Problem) {
 
 	if risks := m.risks.Load(); risks != nil {
 		for _, r := range *risks {
-			all = append(all, host.Problem{Kind: "storage_ephemeral", Severity: host.Warning, Text: "on " + node + ", " + r.Text(), Remedy: r.Remedy()})
+			all = append(all, health.Problem{Kind: "storage_ephemeral", Severity: health.Warning, Text: "on " + node + ", " + r.Text(), Remedy: r.Remedy()})
 		}
 	}
 	return all

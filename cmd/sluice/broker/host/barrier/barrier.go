@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -138,16 +138,16 @@ func (o *offer[K, V]) advance(now Partitions) bool {
 }
 
 // Problems reports values that have waited for longer than limit, with the partitions that they wait for.
-func (b *Barrier[K, V]) Problems(now, limit time.Duration, subject, remedy string) []host.Problem {
+func (b *Barrier[K, V]) Problems(now, limit time.Duration, subject, remedy string) []health.Problem {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.waiting) == 0 || now-b.waiting[0].at < limit {
 		return nil
 	}
-	p := host.Problem{Kind: "copy_behind", Remedy: remedy,
+	p := health.Problem{Kind: "copy_behind", Remedy: remedy,
 		Text: fmt.Sprintf("%s has kept finished jobs and old positions for over %v, because these partitions are behind", subject, limit)}
 	for tp := range b.waiting[0].behind {
 		p.Topics = append(p.Topics, fmt.Sprintf("%s/%d", tp.Topic, tp.Partition))
 	}
-	return host.Merge([]host.Problem{p})
+	return health.Merge([]health.Problem{p})
 }

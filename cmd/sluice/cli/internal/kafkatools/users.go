@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -38,7 +38,7 @@ func scramSetting(mechanism, text string) (credential access.Credential, passwor
 
 func (c *call) alterUser(e entity, added map[string]string, deleted []string) error {
 	for _, key := range slices.Concat(slices.Collect(maps.Keys(added)), deleted) {
-		if _, known := authn.ScramMechanism(key); !known {
+		if _, known := scramkey.Mechanism(key); !known {
 			return errQuotas()
 		}
 	}

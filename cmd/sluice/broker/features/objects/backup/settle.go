@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host/barrier"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -222,13 +222,13 @@ func (s *settler) settle(img *meta.Image, at time.Duration, before, after progre
 }
 
 // Problems reports that the backups of this node have held positions or log starts back for too long.
-func (s *Service) Problems() []host.Problem {
+func (s *Service) Problems() []health.Problem {
 	if !s.o.Controller.Leadership().Ready {
 		return nil
 	}
 	const subject, remedy = "the backup", "end their open transactions, and see sluice remote status; a restore would repeat those jobs"
 	now, limit := s.o.Clock.Steady(), (2*settleRounds+1)*s.o.Config.Broker().Remote.UploadInterval+time.Minute
-	return host.Merge(append(s.settler.positions.Problems(now, limit, subject, remedy), s.settler.starts.Problems(now, limit, subject, remedy)...))
+	return health.Merge(append(s.settler.positions.Problems(now, limit, subject, remedy), s.settler.starts.Problems(now, limit, subject, remedy)...))
 }
 
 // resume continues from the last backup of an earlier controller. It reads that only if the cluster has tiered topics.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
@@ -103,7 +103,7 @@ func (x *pauseTimer) step(ctx context.Context) time.Duration {
 }
 
 // PauseProblems describes the pause on the active controller. A nil Service has none.
-func (s *Service) PauseProblems() []host.Problem {
+func (s *Service) PauseProblems() []health.Problem {
 	if s == nil {
 		return nil
 	}
@@ -116,8 +116,8 @@ func (s *Service) PauseProblems() []host.Problem {
 	if len(img.RunningTopicRestores()) > 0 {
 		until = "an hour after the running restores have ended"
 	}
-	return []host.Problem{{
-		Kind: "purges_paused", Severity: host.Warning, // A broker of release 0.11 relays it without knowing the kind.
+	return []health.Problem{{
+		Kind: "purges_paused", Severity: health.Warning, // A broker of release 0.11 relays it without knowing the kind.
 		Text:   "for a restore, the objects of deleted and trimmed records stay in the bucket until " + until,
 		Remedy: "wait, or run sluice topic restore --cancel --yes once you need to restore nothing more",
 	}}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -29,7 +30,7 @@ type attachment struct {
 	State   ownership.State `json:"state,omitempty"`
 	Problem string          `json:"problem,omitempty"`
 	// Active are the problems of its work as the active controller.
-	Active []host.Problem `json:"active,omitempty"`
+	Active []health.Problem `json:"active,omitempty"`
 }
 
 func (s *Service) attachment() attachment {
@@ -47,7 +48,7 @@ func (s *Service) ControllerProblems(ctx context.Context) []remotestorage.Proble
 	return onWire(s.askControllers(ctx))
 }
 
-func (s *Service) askControllers(ctx context.Context) (problems []host.Problem) {
+func (s *Service) askControllers(ctx context.Context) (problems []health.Problem) {
 	img := s.Controller.Image()
 	if !s.Enabled() || img.FeatureLevel() < feature.Level6 {
 		return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/tiering"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -33,13 +34,13 @@ type Service struct {
 	Options
 	started     time.Time
 	verifying   chan struct{}
-	controllers atomic.Pointer[[]host.Problem] // the last result of askControllers
+	controllers atomic.Pointer[[]health.Problem] // the last result of askControllers
 }
 
 // Start returns the service of a broker that is starting.
 func Start(o Options) *Service {
 	s := &Service{Options: o, started: o.Clock.Now(), verifying: make(chan struct{}, verifiers)}
-	s.controllers.Store(new([]host.Problem))
+	s.controllers.Store(new([]health.Problem))
 	method.Handle(o.Peers, func(context.Context, kafkaproto.NodeID, struct{}) (attachment, error) { return s.attachment(), nil })
 	if s.Enabled() && o.Peers.Clustered() {
 		o.Tasks.Loop(func(ctx context.Context) time.Duration {

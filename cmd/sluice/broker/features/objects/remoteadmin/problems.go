@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/tiering"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
@@ -22,12 +22,12 @@ const (
 )
 
 // Problems implements host.Part.
-func (s *Service) Problems() []host.Problem {
+func (s *Service) Problems() []health.Problem {
 	return slices.Concat(s.ownProblems(), s.Backups.PauseProblems(), *s.controllers.Load())
 }
 
 // ownProblems returns the problems that need no other node.
-func (s *Service) ownProblems() (all []host.Problem) {
+func (s *Service) ownProblems() (all []health.Problem) {
 	img, settings := s.Controller.Image(), s.Config.Broker().Remote
 	if !s.Enabled() {
 		if img.RemoteOwner().Established && len(s.tieredTopics(nil)) > 0 {
@@ -43,32 +43,32 @@ func (s *Service) ownProblems() (all []host.Problem) {
 	switch failure, since := s.Backups.Failure(); {
 	case status.State != ownership.Owned || img.Restoring():
 	case s.BackupAge() > late+settings.Lease():
-		all = append(all, host.Problem{Kind: "remote_backup_late",
+		all = append(all, health.Problem{Kind: "remote_backup_late",
 			Text: fmt.Sprintf("no backup of the metadata was written for over %v", late), Remedy: "see the active controller's log"})
 	case failure != "" && s.Clock.Steady()-since >= failingAfter:
-		all = append(all, host.Problem{Kind: "remote_upload_failing",
+		all = append(all, health.Problem{Kind: "remote_upload_failing",
 			Text: "backups of the metadata fail (" + failure + ")", Remedy: retryRemedy})
 	}
 	return slices.Concat(all, s.activeProblems(), partitionProblems(s.Uploader.Statuses(), late))
 }
 
 // activeProblems returns the problems that only the active controller knows.
-func (s *Service) activeProblems() []host.Problem {
+func (s *Service) activeProblems() []health.Problem {
 	all := s.Backups.Problems()
 	if failure := s.Ownership.PurgeFailure(); failure != "" {
-		all = append(all, host.Problem{Kind: "remote_purge_failing",
+		all = append(all, health.Problem{Kind: "remote_purge_failing",
 			Text:   "objects of a deleted topic remain (" + failure + ")",
 			Remedy: "allow deletions, and remove the object's hold, lock or snapshots; the controller retries"})
 	}
 	return all
 }
 
-func unusable(cause, remedy string) host.Problem {
-	return host.Problem{Kind: "remote_unusable", Text: cause, Remedy: remedy}
+func unusable(cause, remedy string) health.Problem {
+	return health.Problem{Kind: "remote_unusable", Text: cause, Remedy: remedy}
 }
 
 // partitionProblems returns one problem of each kind, with the reason of its first partition.
-func partitionProblems(all []tiering.Status, late time.Duration) (problems []host.Problem) {
+func partitionProblems(all []tiering.Status, late time.Duration) (problems []health.Problem) {
 	for _, check := range []struct {
 		kind, text, remedy string
 		reason             func(*tiering.Status) string // "": not affected
@@ -90,7 +90,7 @@ func partitionProblems(all []tiering.Status, late time.Duration) (problems []hos
 				cmp.Or(p.Failure, "check the ownership, open transactions and the copy rate limit"))
 		}},
 	} {
-		p := host.Problem{Kind: check.kind, Remedy: check.remedy}
+		p := health.Problem{Kind: check.kind, Remedy: check.remedy}
 		for i := range all {
 			if reason := check.reason(&all[i]); reason != "" {
 				p.Text = cmp.Or(p.Text, fmt.Sprintf("partitions %s (%s)", check.text, reason))
@@ -112,7 +112,7 @@ func onlyIf(condition bool, text string) string {
 }
 
 // onWire converts problems to the form of the RemoteStorage response, which has no field for the remedy.
-func onWire(all []host.Problem) (converted []remotestorage.Problem) {
+func onWire(all []health.Problem) (converted []remotestorage.Problem) {
 	for _, p := range all {
 		if p.Kind == "remote_upload_failing" { // the partitions of the response have the failure
 			continue

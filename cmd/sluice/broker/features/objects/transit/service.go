@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -81,9 +82,9 @@ func (s *Service) NoteUse() {
 }
 
 // Problems implements host.Part.
-func (s *Service) Problems() (problems []host.Problem) {
+func (s *Service) Problems() (problems []health.Problem) {
 	if failure, _ := s.sweeper.failure.Load().(string); failure != "" {
-		problems = append(problems, host.Problem{
+		problems = append(problems, health.Problem{
 			Kind: "remote_purge_failing", Text: "objects under " + bucket.TransitPrefix + " cannot be deleted: " + failure,
 			Remedy: "allow deletions there, and remove holds and locks",
 		})
@@ -107,7 +108,7 @@ func (s *Service) Problems() (problems []host.Problem) {
 	if len(followers) > 1 {
 		others = fmt.Sprintf(" (and %d more)", len(followers)-1)
 	}
-	return append(problems, host.Problem{
+	return append(problems, health.Problem{
 		Kind: "replication_direct",
 		Text: fmt.Sprintf("broker %d has sent records to broker %d%s directly for most of ten minutes, despite %s=bucket: %s",
 			from.Peers.Self(), first, others, config.ReplicationPathKey, from.outbox.links[first].usage.cause),

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -55,7 +55,7 @@ func (s *Service) follow(ctx context.Context, img *meta.Image) error {
 	}
 	author, stop := s.env.Authorizer.Follower(img, t.Name)
 	if stop != nil {
-		return fmt.Errorf("the replay of topic %s is stopped: %w; %s", t.Name, stop, authz.Remedy)
+		return fmt.Errorf("the replay of topic %s is stopped: %w; %s", t.Name, stop, authors.Remedy)
 	}
 	from := position(img, p)
 	records, next, err := read(p, from)

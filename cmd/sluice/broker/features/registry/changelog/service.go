@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -92,12 +93,12 @@ func led(e *engine.Engine, t *meta.Topic) *engine.Partition {
 	return nil
 }
 
-func warning(text, remedy string) host.Problem {
-	return host.Problem{Kind: "schema_registry", Text: text, Remedy: remedy}
+func warning(text, remedy string) health.Problem {
+	return health.Problem{Kind: "schema_registry", Text: text, Remedy: remedy}
 }
 
 // Problems implements host.Part.
-func (s *Service) Problems() []host.Problem {
+func (s *Service) Problems() []health.Problem {
 	all := problemsOf(s.image.Load(), s.env.Config, s.catalog)
 	if failure := *s.failure.Load(); failure != "" {
 		all = append(all, warning(failure, "correct the cause; the broker retries"))
@@ -105,7 +106,7 @@ func (s *Service) Problems() []host.Problem {
 	return all
 }
 
-func problemsOf(img *meta.Image, settings *config.Resolver, parsed *catalog.Catalog) (all []host.Problem) {
+func problemsOf(img *meta.Image, settings *config.Resolver, parsed *catalog.Catalog) (all []health.Problem) {
 	schemas := img.Schemas()
 	var first *meta.Schema
 	invalid := 0

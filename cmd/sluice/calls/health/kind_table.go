@@ -1,4 +1,4 @@
-package host
+package health
 
 // sections declares each kind of problem. The tables of docs/reference/health.md are generated from it.
 var sections = []struct {

@@ -1,4 +1,4 @@
-package uses
+package clienthistory
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -76,17 +77,19 @@ func (r *rig) pass(d time.Duration) {
 	r.tick(r.t.Context())
 }
 
-func user(name, clientID string) *Client {
-	return &Client{Principal: acl.NewPrincipal("User:" + name), ClientID: clientID, Host: netip.MustParseAddr("10.0.0.1"), Listener: "L"}
+func user(name, clientID string) *uses.Client {
+	return &uses.Client{Principal: acl.NewPrincipal("User:" + name), ClientID: clientID, Host: netip.MustParseAddr("10.0.0.1"), Listener: "L"}
 }
 
-func (r *rig) reading(topic string) Access { return Read(topic, r.image.Topic(topic).ID) }
+func (r *rig) reading(topic string) uses.Access { return Read(topic, r.image.Topic(topic).ID) }
 
-func (r *rig) ask(q Query) Report { return r.Report(q, func(acl.Resource) bool { return true }) }
+func (r *rig) ask(q uses.Query) uses.Report {
+	return r.Report(q, func(acl.Resource) bool { return true })
+}
 
-func (r *rig) topic(name string) Topic {
-	all := r.ask(Query{View: ByTopic}).Topics
-	return all[slices.IndexFunc(all, func(t Topic) bool { return t.Name == name })]
+func (r *rig) topic(name string) uses.Topic {
+	all := r.ask(uses.Query{View: uses.ByTopic}).Topics
+	return all[slices.IndexFunc(all, func(t uses.Topic) bool { return t.Name == name })]
 }
 
 func TestRowSumsItsRequests(t *testing.T) {
@@ -98,17 +101,17 @@ func TestRowSumsItsRequests(t *testing.T) {
 		r.clock.Advance(time.Second)
 	}
 
-	want := Totals{FirstMs: first, LastMs: first + 59_000, IdleMs: 1000, Bytes: 60_000, BytesPerSec: 1000}
-	if rows := r.ask(Query{}).Rows; len(rows) != 1 || rows[0].Totals != want {
+	want := uses.Totals{FirstMs: first, LastMs: first + 59_000, IdleMs: 1000, Bytes: 60_000, BytesPerSec: 1000}
+	if rows := r.ask(uses.Query{}).Rows; len(rows) != 1 || rows[0].Totals != want {
 		t.Errorf("got %+v, want %+v", rows, want)
 	}
 	r.pass(20 * time.Second)
-	if rate := r.ask(Query{}).Rows[0].BytesPerSec; rate != 0 {
+	if rate := r.ask(uses.Query{}).Rows[0].BytesPerSec; rate != 0 {
 		t.Errorf("an idle client has the rate %d", rate)
 	}
 
-	r.pass(Retention - time.Minute)
-	if len(r.ask(Query{}).Rows) != 1 || len(r.ask(Query{WithinMs: day.Milliseconds()}).Rows) != 0 {
+	r.pass(uses.Retention - time.Minute)
+	if len(r.ask(uses.Query{}).Rows) != 1 || len(r.ask(uses.Query{WithinMs: day.Milliseconds()}).Rows) != 0 {
 		t.Error("the row must last for the retention, and be no recent one")
 	}
 	r.pass(2 * time.Hour)
@@ -116,7 +119,7 @@ func TestRowSumsItsRequests(t *testing.T) {
 		t.Errorf("after the retention, %d clients weigh %d", len(r.clients), r.weight.Load())
 	}
 	r.Note(&cache, user("a", "c"), r.reading("orders"), 1)
-	if len(r.ask(Query{}).Rows) != 1 {
+	if len(r.ask(uses.Query{}).Rows) != 1 {
 		t.Error("a connection that outlives its rows is not recorded")
 	}
 }
@@ -164,7 +167,7 @@ func TestGaps(t *testing.T) {
 			r.clock.Advance(40 * day)
 			r.start()
 
-			got := r.ask(Query{})
+			got := r.ask(uses.Query{})
 			if got.WatchedMs != c.watched.Milliseconds() || len(got.Rows) != c.rows || len(got.Gaps) == 0 {
 				t.Errorf("got %+v", got)
 			}
@@ -198,7 +201,7 @@ func TestWallClockAgesNothing(t *testing.T) {
 	r.clock.Step(400 * day)
 	r.start()
 
-	if got := r.topic("orders"); got.IdleMs != 60_000 || got.KnownMs != 60_000 || r.ask(Query{}).WatchedMs != 60_000 {
+	if got := r.topic("orders"); got.IdleMs != 60_000 || got.KnownMs != 60_000 || r.ask(uses.Query{}).WatchedMs != 60_000 {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -210,10 +213,10 @@ func TestRecreatedTopicInheritsNothing(t *testing.T) {
 	r.execute(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "orders"}}})
 	r.create("orders")
 
-	if got := r.topic("orders"); got != (Topic{Name: "orders"}) {
+	if got := r.topic("orders"); got != (uses.Topic{Name: "orders"}) {
 		t.Errorf("got %+v", got)
 	}
-	if len(r.ask(Query{Topic: "orders"}).Rows)+len(r.ask(Query{View: ByRecords}).Rows) > 0 || len(r.ask(Query{}).Rows) != 1 {
+	if len(r.ask(uses.Query{Topic: "orders"}).Rows)+len(r.ask(uses.Query{View: uses.ByRecords}).Rows) > 0 || len(r.ask(uses.Query{}).Rows) != 1 {
 		t.Error("the old row must count for the name, and not for the new topic")
 	}
 }
@@ -227,7 +230,7 @@ func TestTopicsThatAreNeededWithoutARow(t *testing.T) {
 	want := func(names ...string) {
 		t.Helper()
 		var got []string
-		for _, topic := range r.ask(Query{View: ByTopic}).Topics {
+		for _, topic := range r.ask(uses.Query{View: uses.ByTopic}).Topics {
 			if topic.Job != "" {
 				got = append(got, topic.Name)
 			}
@@ -238,35 +241,37 @@ func TestTopicsThatAreNeededWithoutARow(t *testing.T) {
 		}
 	}
 
-	member := Access{Operation: acl.Read, Resource: acl.Group("my-app")}
+	member := uses.Access{Operation: acl.Read, Resource: acl.Group("my-app")}
 	r.Note(nil, user("a", "c"), member, 0)
-	r.Note(nil, user("b", "c"), Access{Operation: acl.Describe, Resource: acl.Group("gone")}, 0)
+	r.Note(nil, user("b", "c"), uses.Access{Operation: acl.Describe, Resource: acl.Group("gone")}, 0)
 	want("idle", "my-app-counts-changelog")
-	r.Note(nil, user("b", "c"), member.unnamed(), 0)
+	r.Note(nil, user("b", "c"), unnamed(member), 0)
 	want("gone-counts-changelog", "idle", "my-app-counts-changelog")
 }
 
 func TestFloodCostsOnlyItsUsersDetails(t *testing.T) {
 	const limit = 256 << 10
-	floods := map[string]func(r *rig, n int) (*Client, Access){
-		"client ids": func(r *rig, n int) (*Client, Access) { return user("noisy", fmt.Sprint(n)), r.reading("idle") },
-		"hosts": func(r *rig, n int) (*Client, Access) {
+	floods := map[string]func(r *rig, n int) (*uses.Client, uses.Access){
+		"client ids": func(r *rig, n int) (*uses.Client, uses.Access) {
+			return user("noisy", fmt.Sprint(n)), r.reading("idle")
+		},
+		"hosts": func(r *rig, n int) (*uses.Client, uses.Access) {
 			c := user("noisy", "c")
 			c.Host = netip.AddrFrom4([4]byte{10, byte(n >> 16), byte(n >> 8), byte(n)})
 			return c, r.reading("idle")
 		},
-		"groups": func(_ *rig, n int) (*Client, Access) {
-			return user("noisy", "c"), Access{Operation: acl.Read, Resource: acl.Group(fmt.Sprint(n))}
+		"groups": func(_ *rig, n int) (*uses.Client, uses.Access) {
+			return user("noisy", "c"), uses.Access{Operation: acl.Read, Resource: acl.Group(fmt.Sprint(n))}
 		},
-		"missing topics": func(_ *rig, n int) (*Client, Access) {
-			return user("noisy", fmt.Sprint(n)), Access{Operation: acl.Describe, Resource: acl.Topic(fmt.Sprint(n))}
+		"missing topics": func(_ *rig, n int) (*uses.Client, uses.Access) {
+			return user("noisy", fmt.Sprint(n)), uses.Access{Operation: acl.Describe, Resource: acl.Topic(fmt.Sprint(n))}
 		},
 	}
 	for name, flood := range floods {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, limit)
 			for n := range 20 {
-				r.Note(nil, user("quiet", fmt.Sprint(n)), Access{Operation: acl.Read, Resource: acl.Group("monthly")}, 0)
+				r.Note(nil, user("quiet", fmt.Sprint(n)), uses.Access{Operation: acl.Read, Resource: acl.Group("monthly")}, 0)
 			}
 			r.Note(nil, user("noisy", "old"), r.reading("orders"), 7)
 			r.clock.Advance(day)
@@ -283,7 +288,7 @@ func TestFloodCostsOnlyItsUsersDetails(t *testing.T) {
 			floods.Wait()
 
 			var quiet, bytes int64
-			rows := r.ask(Query{}).Rows
+			rows := r.ask(uses.Query{}).Rows
 			for _, row := range rows {
 				bytes += row.Bytes
 				if row.Principal.String() == "User:quiet" && !row.Merged {
@@ -293,7 +298,7 @@ func TestFloodCostsOnlyItsUsersDetails(t *testing.T) {
 			if quiet != 20 || bytes != 20_007 || r.weight.Load() > limit+limit/8 || len(rows) > limit/rowBytes {
 				t.Errorf("%d rows of the other user, %d bytes, %d rows of weight %d", quiet, bytes, len(rows), r.weight.Load())
 			}
-			if got := r.ask(Query{Topic: "orders"}).Rows; len(got) != 1 || got[0].Principal.String() != "User:noisy" {
+			if got := r.ask(uses.Query{Topic: "orders"}).Rows; len(got) != 1 || got[0].Principal.String() != "User:noisy" {
 				t.Errorf("the users of the topic are %+v", got)
 			}
 		})
@@ -315,28 +320,28 @@ func TestFloodOfUsersKeepsTheLastUseOfATopic(t *testing.T) {
 
 func TestClientListIsFair(t *testing.T) {
 	r := newRig(t, MaxBytes)
-	r.Note(nil, user("quiet", "c"), Access{}, 0)
+	r.Note(nil, user("quiet", "c"), uses.Access{}, 0)
 	r.clock.Advance(day)
-	for n := range MaxClients + 1 {
-		r.Note(nil, user("noisy", fmt.Sprint(n)), Access{}, 1)
+	for n := range uses.MaxClients + 1 {
+		r.Note(nil, user("noisy", fmt.Sprint(n)), uses.Access{}, 1)
 	}
 
-	got := r.ask(Query{View: ByClient})
-	if !got.Truncated || len(got.Rows) != MaxClients || !slices.ContainsFunc(got.Rows, func(r Row) bool { return r.ClientID == "c" }) {
+	got := r.ask(uses.Query{View: uses.ByClient})
+	if !got.Truncated || len(got.Rows) != uses.MaxClients || !slices.ContainsFunc(got.Rows, func(r uses.Row) bool { return r.ClientID == "c" }) {
 		t.Errorf("%d rows, truncated: %t", len(got.Rows), got.Truncated)
 	}
 }
 
 func TestOpenListenerHasItsLatestClients(t *testing.T) {
 	r := newRig(t, MaxBytes)
-	for n := range maxVisitors + 2 {
+	for n := range uses.MaxVisitors + 2 {
 		r.Note(nil, user("ANONYMOUS", fmt.Sprint(n)), r.reading("orders"), 1)
 		r.clock.Advance(time.Second)
 	}
 	r.Note(nil, user("ANONYMOUS", "0"), r.reading("idle"), 1)
 	r.Note(nil, user("known", "logged-in"), r.reading("idle"), 1)
 
-	l := OpenListener{Name: "L", Anonymous: true}
+	l := uses.OpenListener{Name: "L", Anonymous: true}
 	r.Describe(&l)
 	var got []string
 	for _, c := range l.Clients {
@@ -353,9 +358,9 @@ func FuzzFile(f *testing.F) {
 	groups, _ := acl.NewGroups("sre")
 	who.Principal = who.Principal.WithGroups(groups).WithAliases(acl.NewAliases("User:A"))
 	r.Note(nil, who, r.reading("orders"), 5)
-	r.Note(nil, who, Access{Operation: acl.Create, Resource: acl.Topic("\xfe"), OrCluster: acl.Create, Denied: true}, 0)
+	r.Note(nil, who, uses.Access{Operation: acl.Create, Resource: acl.Topic("\xfe"), OrCluster: acl.Create, Denied: true}, 0)
 	r.Close()
-	if got, err := DecodeReport(r.ask(Query{}).Encode()); err != nil || len(got.Rows) != 2 || got.Rows[0].Client != *who {
+	if got, err := uses.DecodeReport(r.ask(uses.Query{}).Encode()); err != nil || len(got.Rows) != 2 || got.Rows[0].Client != *who {
 		f.Fatalf("got %+v, %v", got, err)
 	}
 	file := r.file()
@@ -367,10 +372,10 @@ func FuzzFile(f *testing.F) {
 		r.start()
 		r.Note(nil, user("b", "c"), Read("gone", kafkaproto.TopicID{1}), 1)
 		r.pass(time.Minute)
-		r.ask(Query{View: ByTopic})
+		r.ask(uses.Query{View: uses.ByTopic})
 
 		head, rows, err := decodeFile(r.file())
-		_, again, _ := decode[saved](encode(head, rows))
+		_, again, _ := uses.DecodeRows[saved](uses.EncodeRows(head, rows))
 		if err != nil || !reflect.DeepEqual(rows, again) {
 			t.Fatalf("the next file has %+v, then %+v: %v", rows, again, err)
 		}
@@ -381,6 +386,6 @@ func BenchmarkFlood(b *testing.B) {
 	r := newRig(b, MaxBytes)
 	who := user("noisy", "c")
 	for n := 0; b.Loop(); n++ {
-		r.Note(nil, who, Access{Operation: acl.Read, Resource: acl.Group(fmt.Sprint(n))}, 0)
+		r.Note(nil, who, uses.Access{Operation: acl.Read, Resource: acl.Group(fmt.Sprint(n))}, 0)
 	}
 }

@@ -15,20 +15,22 @@ import (
 // rows. A row begins with a BOOLEAN that says whether its client follows, or is that of the previous row. Texts are
 // COMPACT_STRING, because JSON would change a name that is not UTF-8.
 
-var errMalformed = errors.New("malformed client history")
+// ErrMalformed means that bytes are no encoded history.
+var ErrMalformed = errors.New("malformed client history")
 
 // Encode returns the report as it is sent.
-func (r Report) Encode() []byte { return encode(r, r.Rows) }
+func (r Report) Encode() []byte { return EncodeRows(r, r.Rows) }
 
 // DecodeReport is the inverse of Report.Encode.
 func DecodeReport(data []byte) (Report, error) {
-	report, rows, err := decode[Report](data)
+	report, rows, err := DecodeRows[Report](data)
 	report.Rows = rows
 	return report, err
 }
 
-func encode[H Report | saved](head H, rows []Row) []byte {
-	text, _ := json.Marshal(head) // Neither type can fail.
+// EncodeRows returns a head and its rows. H is a struct that always encodes as JSON.
+func EncodeRows[H any](head H, rows []Row) []byte {
+	text, _ := json.Marshal(head) // See H.
 	out := kbin.AppendCompactBytes(nil, text)
 	for i := range rows {
 		row := &rows[i]
@@ -66,10 +68,11 @@ func appendClient(out []byte, c *Client) []byte {
 	return out
 }
 
-func decode[H Report | saved](data []byte) (head H, rows []Row, err error) {
+// DecodeRows is the inverse of EncodeRows.
+func DecodeRows[H any](data []byte) (head H, rows []Row, err error) {
 	in := kbin.Reader{Src: data}
 	if err := json.Unmarshal(in.CompactBytes(), &head); err != nil {
-		return head, nil, errors.Join(errMalformed, err)
+		return head, nil, errors.Join(ErrMalformed, err)
 	}
 
 	var who Client
@@ -80,7 +83,7 @@ func decode[H Report | saved](data []byte) (head H, rows []Row, err error) {
 		row := Row{Client: who, Access: readAccess(&in)}
 		row.Totals = Totals{FirstMs: in.Varlong(), LastMs: in.Varlong(), IdleMs: in.Varlong(), Bytes: in.Varlong(), BytesPerSec: in.Varlong()}
 		if err != nil || !in.Ok() || who.Listener == "" || row.IdleMs < 0 {
-			return head, nil, errMalformed
+			return head, nil, ErrMalformed
 		}
 		rows = append(rows, row)
 	}

@@ -1,8 +1,9 @@
-package calls
+package host
 
 import (
 	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -10,9 +11,9 @@ import (
 )
 
 // ReplicaStateOf returns what the node self knows of partition n of a topic.
-func ReplicaStateOf(img *meta.Image, t *meta.Topic, n int32, settings *config.Resolver, e *engine.Engine, self kafkaproto.NodeID) ReplicaState {
+func ReplicaStateOf(img *meta.Image, t *meta.Topic, n int32, settings *config.Resolver, e *engine.Engine, self kafkaproto.NodeID) calls.ReplicaState {
 	eligible, isPair := img.Eligibility(t, n)
-	state := ReplicaState{Failover: isPair && t.FailsOver(t.Settings(settings)), Intact: true}
+	state := calls.ReplicaState{Failover: isPair && t.FailsOver(t.Settings(settings)), Intact: true}
 	var caughtUp []kafkaproto.NodeID
 	if p := e.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: n}); p != nil {
 		verdict, leads := p.Replication()

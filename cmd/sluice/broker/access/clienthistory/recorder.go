@@ -1,4 +1,4 @@
-package uses
+package clienthistory
 
 import (
 	"log/slog"
@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -57,20 +58,20 @@ type Recorder struct {
 	folding sync.Mutex
 
 	mu       sync.Mutex
-	clients  map[Client]*client
+	clients  map[uses.Client]*client
 	coverage coverage
 }
 
 // client holds the rows of a Client. Adding or removing one also needs Recorder.mu.
 type client struct {
-	Client
+	uses.Client
 	mu   sync.Mutex
-	rows map[Access]*row
+	rows map[uses.Access]*row
 	last *row // saves a lookup; may be nil
 }
 
 type row struct {
-	Access
+	uses.Access
 	client          *client
 	firstMs, lastMs int64 // wall times
 	at              int64 // the running time of the last request
@@ -88,16 +89,16 @@ func clip(text string) string { return text[:min(len(text), maxTextBytes)] }
 
 // Note records an access. It copies the texts that it keeps, and allocates only for a new row. The cache may be nil.
 // A client without a listener is the broker itself, and is not recorded.
-func (r *Recorder) Note(cache *Cache, who *Client, what Access, bytes int64) {
+func (r *Recorder) Note(cache *Cache, who *uses.Client, what uses.Access, bytes int64) {
 	if r == nil || who.Listener == "" {
 		return
 	}
 	who.ClientID = clip(who.ClientID)
 	who.Software = clip(who.Software)
 	who.Version = clip(who.Version)
-	who.Anonymous = who.Principal.String() == AnonymousPrincipal
+	who.Anonymous = who.Principal.String() == uses.AnonymousPrincipal
 	if len(what.Resource.Name) > maxNameBytes {
-		what = what.unnamed()
+		what = unnamed(what)
 	}
 
 	now := r.now()
@@ -124,7 +125,7 @@ func (r *Recorder) Note(cache *Cache, who *Client, what Access, bytes int64) {
 }
 
 // repeat updates a row, and reports whether the client has it.
-func (r *Recorder) repeat(c *client, what *Access, now, bytes int64) bool {
+func (r *Recorder) repeat(c *client, what *uses.Access, now, bytes int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.last == nil || c.last.Access != *what {
@@ -163,13 +164,13 @@ func (r *row) recentAt(now int64) [2]int64 {
 }
 
 // clientOf finds or adds a client. The caller holds mu, and adds a row to a new client.
-func (r *Recorder) clientOf(who Client) *client {
+func (r *Recorder) clientOf(who uses.Client) *client {
 	c := r.clients[who]
 	if c == nil {
 		who.ClientID = strings.Clone(who.ClientID)
 		who.Software = strings.Clone(who.Software)
 		who.Version = strings.Clone(who.Version)
-		c = &client{Client: who, rows: make(map[Access]*row)}
+		c = &client{Client: who, rows: make(map[uses.Access]*row)}
 		r.clients[who] = c
 		r.weight.Add(c.weight())
 	}
@@ -239,6 +240,6 @@ func (r *row) weight() int64 {
 }
 
 // Read returns the access of a client that reads the records of a topic.
-func Read(topic string, id kafkaproto.TopicID) Access {
-	return Access{Operation: acl.Read, Resource: acl.Topic(topic), TopicID: id}
+func Read(topic string, id kafkaproto.TopicID) uses.Access {
+	return uses.Access{Operation: acl.Read, Resource: acl.Topic(topic), TopicID: id}
 }

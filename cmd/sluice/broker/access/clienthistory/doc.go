@@ -1,4 +1,4 @@
-// Package uses keeps a broker's client history: which client has performed which operation on which resource in the last
+// Package clienthistory keeps a broker's client history: which client has performed which operation on which resource in the last
 // 35 days. It only observes. Recorder.Note returns nothing, so no decision can depend on it.
 //
 // Ages count the broker's running time on the monotonic clock. Neither downtime nor a jump of the wall clock makes
@@ -10,4 +10,4 @@
 // The file is a copy of the rows, and a broker also runs without it. Releases before 0.13 ignore it.
 //
 // Lock order: Recorder.folding, Recorder.mu, client.mu. Goroutines: one loop of a task.Group, which Close ends.
-package uses
+package clienthistory

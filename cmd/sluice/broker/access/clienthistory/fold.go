@@ -1,9 +1,10 @@
-package uses
+package clienthistory
 
 import (
 	"cmp"
 	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 )
@@ -110,19 +111,19 @@ func (r *Recorder) fold(old *row, t tier) {
 	}
 
 	folded := *old
-	who := Client{Principal: c.Principal, Listener: c.Listener, Anonymous: c.Anonymous, Cleartext: c.Cleartext, Merged: true}
+	who := uses.Client{Principal: c.Principal, Listener: c.Listener, Anonymous: c.Anonymous, Cleartext: c.Cleartext, Merged: true}
 	if t == losesUser {
 		who.Principal = acl.Principal{}
 	}
 	if t == losesName || (t == losesUser && !old.Records() && old.Resource.Type == acl.TypeTopic) {
-		folded.Access = old.unnamed()
+		folded.Access = unnamed(old.Access)
 	}
 	r.add(r.clientOf(who), &folded)
 }
 
 // expire removes the rows that have been idle for Retention, and those that name neither a user nor an existing topic.
 func (r *Recorder) expire() {
-	img, oldest := r.o.Image(), r.now()-Retention.Milliseconds()
+	img, oldest := r.o.Image(), r.now()-uses.Retention.Milliseconds()
 	r.each(func(row *row) {
 		orphan := row.client.Principal.IsZero() && row.Records() && img.TopicByID(row.TopicID) == nil
 		if row.at < oldest || orphan {

@@ -1,4 +1,4 @@
-package host
+package health
 
 // Readers says who may read the text and the remedy of a problem when ACLs are on. The others see only its kind.
 type Readers uint8

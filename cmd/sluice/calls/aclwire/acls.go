@@ -1,9 +1,10 @@
-package authz
+package aclwire
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -11,6 +12,9 @@ import (
 // ExplainTag is a tagged field of DescribeAcls. In a request it turns the filter into an operation to be decided,
 // with the caller as the default principal and host. In the response it holds an Explanation as JSON.
 const ExplainTag uint32 = 0x51F8
+
+// StoppedView is the reason of an Explanation if the ACLs allow reading a view, but the view is stopped.
+const StoppedView acl.Reason = "stopped_view"
 
 // Explanation is a decision with the rule that produced it.
 type Explanation struct {
@@ -23,7 +27,7 @@ type Explanation struct {
 	Reason    acl.Reason `json:"reason"`
 	Rule      string     `json:"rule"`
 	// Jobs perform the operation on the resource for their authors, such as the views of a topic.
-	Jobs []Job `json:"jobs,omitempty"`
+	Jobs []authors.Job `json:"jobs,omitempty"`
 }
 
 // CheckGroup rejects a new ACL for a group without a name, or for all groups. Stored and copied ACLs may have one.

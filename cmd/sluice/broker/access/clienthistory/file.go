@@ -1,4 +1,4 @@
-package uses
+package clienthistory
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
@@ -20,7 +21,7 @@ import (
 )
 
 const (
-	// FileName is in the data directory. The file holds magic, the encoding of codec.go, and the CRC-32 of both.
+	// FileName is in the data directory. The file holds magic, the encoding of package uses, and the CRC-32 of both.
 	FileName     = "clients.history"
 	magic        = "sluice clients 1\n"
 	maxFileBytes = 4 * MaxBytes
@@ -38,7 +39,7 @@ type saved struct {
 	// StoppedRun is Options.Run if no request has followed the save, and otherwise 0.
 	StoppedRun  uint64                       `json:"stopped_run,omitempty"`
 	WatchedMs   int64                        `json:"watched_ms"`
-	Gaps        []Gap                        `json:"gaps"`
+	Gaps        []uses.Gap                   `json:"gaps"`
 	Topics      []savedTopic                 `json:"topics"`
 	Directories map[kafkaproto.NodeID]string `json:"directories"`
 }
@@ -56,7 +57,7 @@ type saves struct {
 
 // Open reads the file and starts recording. It cannot fail: without a valid file, the history begins now.
 func Open(o Options) *Recorder {
-	r := &Recorder{o: o, tasks: task.NewGroup(o.Clock, nil), opened: o.Clock.Steady(), clients: make(map[Client]*client)}
+	r := &Recorder{o: o, tasks: task.NewGroup(o.Clock, nil), opened: o.Clock.Steady(), clients: make(map[uses.Client]*client)}
 	r.coverage.topics = make(map[kafkaproto.TopicID]int64)
 	r.coverage.addGap(r.load(), 0)
 	r.follow()
@@ -81,20 +82,20 @@ func (r *Recorder) Close() {
 func (r *Recorder) stamp() int64 { return clock.Stamp(r.o.Clock) }
 
 // load restores the rows and the coverage, and returns the gap before this start.
-func (r *Recorder) load() Gap {
+func (r *Recorder) load() uses.Gap {
 	name := path.Join(r.o.Dir, FileName)
 	data, err := vfs.ReadFile(r.o.FS, name, maxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Gap{ToMs: r.stamp(), Cause: "it has no earlier history"}
+		return uses.Gap{ToMs: r.stamp(), Cause: "it has no earlier history"}
 	}
 	var head saved
-	var rows []Row
+	var rows []uses.Row
 	if err == nil {
 		head, rows, err = decodeFile(data)
 	}
 	if err != nil {
 		r.o.Logger.Warn("failed to read the client history; it begins again", "file", name, "error", err)
-		return Gap{ToMs: r.stamp(), Cause: "its file was unreadable"}
+		return uses.Gap{ToMs: r.stamp(), Cause: "its file was unreadable"}
 	}
 
 	for _, s := range rows {
@@ -108,9 +109,9 @@ func (r *Recorder) load() Gap {
 	r.coverage.directories = head.Directories
 
 	if head.StoppedRun != 0 && head.StoppedRun == r.o.PreviousRun {
-		return Gap{FromMs: head.AtMs, ToMs: r.stamp(), Cause: "it was stopped", Harmless: true}
+		return uses.Gap{FromMs: head.AtMs, ToMs: r.stamp(), Cause: "it was stopped", Harmless: true}
 	}
-	return Gap{FromMs: head.AtMs, ToMs: r.stamp(), Cause: "it was down or did not record"}
+	return uses.Gap{FromMs: head.AtMs, ToMs: r.stamp(), Cause: "it was down or did not record"}
 }
 
 func seal(body []byte) []byte {
@@ -118,12 +119,12 @@ func seal(body []byte) []byte {
 	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 }
 
-func decodeFile(data []byte) (saved, []Row, error) {
+func decodeFile(data []byte) (saved, []uses.Row, error) {
 	end := len(data) - crc32.Size
 	if end < len(magic) || !bytes.HasPrefix(data, []byte(magic)) || crc32.ChecksumIEEE(data[:end]) != binary.BigEndian.Uint32(data[end:]) {
-		return saved{}, nil, errMalformed
+		return saved{}, nil, uses.ErrMalformed
 	}
-	return decode[saved](data[len(magic):end])
+	return uses.DecodeRows[saved](data[len(magic):end])
 }
 
 func (r *Recorder) tick(context.Context) time.Duration {
@@ -149,7 +150,7 @@ func (r *Recorder) save(stoppedRun uint64) {
 	}
 	r.mu.Unlock()
 
-	data := seal(encode(head, r.rows(now, func(*row) bool { return true })))
+	data := seal(uses.EncodeRows(head, r.rows(now, func(*row) bool { return true })))
 	name := path.Join(r.o.Dir, FileName)
 	err := vfs.WriteFileAtomic(r.o.FS, name, data)
 	if err != nil {

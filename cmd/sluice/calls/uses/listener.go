@@ -8,8 +8,8 @@ import (
 // HTTPListener is the listener of all HTTP requests, including those for the schema registry.
 const HTTPListener = "HTTP"
 
-// maxVisitors bounds OpenListener.Clients.
-const maxVisitors = 5
+// MaxVisitors bounds OpenListener.Clients.
+const MaxVisitors = 5
 
 // OpenListener is a listener that takes clients without a login, or without TLS.
 type OpenListener struct {
@@ -42,41 +42,8 @@ func (l *OpenListener) Add(clients ...Visitor) {
 		same := func(o Visitor) bool {
 			return o.Principal == v.Principal && o.ClientID == v.ClientID && o.Host == v.Host
 		}
-		if len(l.Clients) < maxVisitors && !slices.ContainsFunc(l.Clients, same) {
+		if len(l.Clients) < MaxVisitors && !slices.ContainsFunc(l.Clients, same) {
 			l.Clients = append(l.Clients, v)
 		}
 	}
-}
-
-// Describe fills in the clients of a listener that have come in the way that it still permits.
-func (r *Recorder) Describe(l *OpenListener) {
-	if r == nil {
-		return
-	}
-	now := r.follow()
-	latest := make(map[*client]int64)
-	r.each(func(row *row) {
-		c := row.client
-		open := (l.Anonymous && c.Anonymous) || (l.Cleartext && c.Cleartext)
-		if !open || c.Listener != l.Name {
-			return
-		}
-		if at, seen := latest[c]; !seen || row.at > at {
-			latest[c] = row.at
-		}
-	})
-
-	visitors := make([]Visitor, 0, len(latest))
-	for c, at := range latest {
-		v := Visitor{Principal: c.Principal.String(), ClientID: c.ClientID, IdleMs: max(now-at, 0)}
-		if c.Host.IsValid() {
-			v.Host = c.Host.String()
-		}
-		visitors = append(visitors, v)
-	}
-	l.Add(visitors...)
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	l.WatchedMs = r.coverage.watched(now)
 }

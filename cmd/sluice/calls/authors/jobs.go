@@ -1,4 +1,4 @@
-package authz
+package authors
 
 import (
 	"encoding/binary"
@@ -19,11 +19,11 @@ const JobsTag uint32 = 0x51F9
 // MaxJobQueryBytes bounds an encoded JobQuery. All ACLs of a cluster fit.
 const MaxJobQueryBytes = 2 << 20
 
-// StoppedView is the reason of an Explanation if the ACLs allow reading a view, but the view is stopped.
-const StoppedView acl.Reason = "stopped_view"
-
 // Remedy says how a stopped job runs again.
 const Remedy = "restore the author's access or run sluice acl take-over; " + config.CheckAuthorsKey + "=false relaxes the check"
+
+// DeletedSuffix ends Job.Stopped if the author is a deleted user.
+const DeletedSuffix = " is a deleted user"
 
 // JobKind is a feature that works for a user after the user's request has ended.
 type JobKind string
@@ -82,7 +82,7 @@ func (j Job) Recorded(img *meta.Image) *meta.Author {
 		return nil
 	}
 	addr, _ := netip.ParseAddr(j.Host) // An invalid address matches only ACLs for all hosts.
-	deleted := strings.HasPrefix(j.Stopped, "its author") && strings.HasSuffix(j.Stopped, deletedSuffix)
+	deleted := strings.HasPrefix(j.Stopped, "its author") && strings.HasSuffix(j.Stopped, DeletedSuffix)
 	return img.AuthorFor(acl.NewPrincipal(j.Author).WithGroups(j.Groups), addr, deleted)
 }
 
@@ -125,20 +125,31 @@ type JobReport struct {
 	Tokens []string `json:"tokens,omitempty"`
 	// Name is what the principal of JobQuery.Block matches.
 	Name NameReport `json:"name,omitzero"`
-	// MirroredBlocks is the result of the function of that name.
+	// MirroredBlocks is the result of authz.MirroredBlocks.
 	MirroredBlocks map[string]string `json:"mirrored_blocks,omitempty"`
 	// Incomplete is the reason why record copies were not checked, or empty.
 	Incomplete string `json:"incomplete,omitempty"`
 }
 
-const digestBytes = 8
+// NameReport says what a principal matches. The name of a certificate or an OAuth token is stored nowhere, so a name that
+// matches nothing can still be right.
+type NameReport struct {
+	// Matches has phrases such as "2 ACLs".
+	Matches []string `json:"matches,omitempty"`
+	// Warning explains why another name may be meant.
+	Warning string `json:"warning,omitempty"`
+}
 
-func digestOf(b acl.Binding) uint64 { return xxhash.Sum64String(b.String()) }
+// DigestBytes is the size of each ACL in the result of Digests.
+const DigestBytes = 8
+
+// DigestOf identifies an ACL.
+func DigestOf(b acl.Binding) uint64 { return xxhash.Sum64String(b.String()) }
 
 // Digests identifies ACLs in a JobQuery.
 func Digests(bindings []acl.Binding) (digests []byte) {
 	for _, b := range bindings {
-		digests = binary.BigEndian.AppendUint64(digests, digestOf(b))
+		digests = binary.BigEndian.AppendUint64(digests, DigestOf(b))
 	}
 	return digests
 }

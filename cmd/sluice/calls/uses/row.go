@@ -2,10 +2,8 @@ package uses
 
 import (
 	"net/netip"
-	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -38,16 +36,6 @@ type Client struct {
 	Merged bool
 }
 
-// HTTPClient returns the client of an HTTP request. Its software is the first product of the User-Agent header.
-func HTTPClient(a audit.Actor) Client {
-	product, _, _ := strings.Cut(a.UserAgent, " ")
-	software, version, _ := strings.Cut(product, "/")
-	return Client{
-		Principal: a.Principal, ClientID: HTTPClientID, Software: software, Version: version,
-		Host: a.Addr, Listener: a.Listener, Cleartext: a.Cleartext,
-	}
-}
-
 // Access is what an authorizer is asked, or would be. The zero value only says that a client was there.
 type Access struct {
 	Operation acl.Operation
@@ -63,17 +51,6 @@ type Access struct {
 
 // Records reports whether the access is to the records of a topic, which is what makes the topic used.
 func (a Access) Records() bool { return a.TopicID != kafkaproto.TopicID{} }
-
-func (a Access) joinsGroup() bool {
-	return a.Operation == acl.Read && a.Resource.Type == acl.TypeGroup && !a.Denied
-}
-
-func (a Access) unnamed() Access {
-	a.Resource.Name = ""
-	a.TopicID = kafkaproto.TopicID{}
-	a.Unnamed = true
-	return a
-}
 
 // Row sums up the requests of one client for one access.
 type Row struct {

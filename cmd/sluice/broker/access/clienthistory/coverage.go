@@ -1,10 +1,11 @@
-package uses
+package clienthistory
 
 import (
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -12,34 +13,24 @@ import (
 // maxGaps bounds the gaps that a broker remembers.
 const maxGaps = 8
 
-// Gap is a time that a broker's history does not cover.
-type Gap struct {
-	// FromMs is 0 if the history knows nothing before ToMs.
-	FromMs int64  `json:"from_ms,omitempty"`
-	ToMs   int64  `json:"to_ms"`
-	Cause  string `json:"cause"`
-	// Harmless is true if the broker is known to have served no client meanwhile.
-	Harmless bool `json:"harmless,omitempty"`
-}
-
 // coverage says what the rows can prove. Its times are running times.
 type coverage struct {
 	since       int64 // the end of the last gap that is not harmless
-	gaps        []Gap
+	gaps        []uses.Gap
 	topics      map[kafkaproto.TopicID]int64 // when each was first seen
 	directories map[kafkaproto.NodeID]string // of the brokers
 	image       *meta.Image
 }
 
-func (c *coverage) watched(now int64) int64 { return min(now-c.since, Retention.Milliseconds()) }
+func (c *coverage) watched(now int64) int64 { return min(now-c.since, uses.Retention.Milliseconds()) }
 
-func (c *coverage) addGap(g Gap, now int64) {
+func (c *coverage) addGap(g uses.Gap, now int64) {
 	if !g.Harmless {
 		c.since = now
 	}
 	c.gaps = append(c.gaps, g)
 	if len(c.gaps) > maxGaps { // Routine restarts must not displace the gap that explains since.
-		first := max(slices.IndexFunc(c.gaps, func(g Gap) bool { return g.Harmless }), 0)
+		first := max(slices.IndexFunc(c.gaps, func(g uses.Gap) bool { return g.Harmless }), 0)
 		c.gaps = slices.Delete(c.gaps, first, first+1)
 	}
 }
@@ -65,7 +56,7 @@ func (c *coverage) follow(img *meta.Image, now, wallMs int64) (changed bool) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.directories)) {
 		if directories[id] != c.directories[id] {
-			c.addGap(Gap{ToMs: wallMs, Cause: fmt.Sprintf("broker %d was removed or replaced", id)}, now)
+			c.addGap(uses.Gap{ToMs: wallMs, Cause: fmt.Sprintf("broker %d was removed or replaced", id)}, now)
 		}
 	}
 	changed = changed || !maps.Equal(directories, c.directories)
