@@ -290,6 +290,9 @@ func resumeSchemas(d *deployment) {
 // firstWithBucket is n of the first release 0.n with object storage.
 const firstWithBucket = 3
 
+// enforced are the settings without which a broker does not restore ACLs.
+var enforced = []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
+
 func bucketSettings(dir string) []string {
 	return []string{"sluice.remote.url=file://" + dir, "sluice.remote.owner.interval.ms=500", "sluice.remote.upload.interval.ms=1000"}
 }
@@ -301,7 +304,7 @@ func writeBucket(d *deployment) {
 	d.prints("consume tiered -g archivists -o start -n 3", "0 1 2")
 	d.Await(`tiered +0 +\d +10 +10 `, "remote status")
 	// Release 0.3 plans a restore only on an empty broker, which does not own the bucket and so writes nothing to it.
-	empty := site.New(d.T, 1, cluster.Options{Binary: d.binary, Overrides: slices.Concat(commonSettings, bucketSettings(d.bucket))})
+	empty := site.New(d.T, 1, cluster.Options{Binary: d.binary, Overrides: slices.Concat(commonSettings, bucketSettings(d.bucket), enforced)})
 	empty.Start()
 	empty.AwaitBackup(func(restore.Partition) error { return nil })
 	empty.Stop()
@@ -320,7 +323,6 @@ func resumeBucket(d *deployment) {
 
 // restoreBackup restores a new broker from nothing but an archive's bucket.
 func restoreBackup(t *testing.T, bucket string) {
-	enforced := []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
 	s := site.Start(t, 1, slices.Concat(commonSettings, bucketSettings(bucket), enforced)...)
 	d := &deployment{fleet: &fleet{s}}
 	d.Sluice("cluster restore --yes")

@@ -51,6 +51,10 @@ var kinds = []kind{
 	{"dynamic settings of level 12", firstWithTopicRestore, false, writeTuning, checkTuning, resumeTuning},
 	{"each node's topic defaults", firstWithTopicRestore, true, writeDefaults, checkDefaults, resumeDefaults},
 	{"the addresses of peers", firstWithAddresses, true, wantAddresses, checkAddresses, wantAddresses},
+	{"a stopped group whose topic has grown", firstWithPartitionCounts, false, writeGrown, checkGrown, resumeGrown},
+	{"a backfill whose retention has risen", firstWithBackfills, false, writeBackfill, checkBackfill, resumeBackfill},
+	{"a topic that knows all its producers", firstWithProducerOrder, true, writeOrdered, checkOrdered, resumeOrdered},
+	{"the client history", lastWithoutClientHistory + 1, false, writeClientHistory, checkClientHistory, checkClientHistory},
 	{"the last records", 1, false, createLast, checkLast, resumeLast},
 }
 
