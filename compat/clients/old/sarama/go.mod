@@ -1,7 +1,7 @@
 // An old release of sarama. It is a module of its own, so that it does not affect the versions of the current clients.
 module github.com/sluicelog/sluice/compat/clients/old/sarama
 
-go 1.26.0
+go 1.27.0
 
 require github.com/Shopify/sarama v1.30.0
 
