@@ -181,7 +181,6 @@ race-build: ## only compile what make race needs
 
 tools: $(addsuffix /installed,$(AZURITE) $(SEAWEEDFS) $(NGINX) $(KUBERNETES) $(HELM) $(PROMETHEUS)) ## install the servers for e2e, compat and dist-test (needs npm, micromamba, apt and Maven)
 	test ! -f $(KAFKA) || $(KAFKA) install
-	KAFKA_VERSION=4.3.1 compat/kafka/kafka install
 	$(GO) mod download
 
 $(SEAWEEDFS)/installed: SPEC = $(subst -,=,$(notdir $(SEAWEEDFS)))
