@@ -57,7 +57,7 @@ func compileJava(t *testing.T) string {
 	}
 
 	classes := t.TempDir()
-	args := []string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "--release", "17", "-proc:none",
+	args := []string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "--release", "25", "-proc:none",
 		"-cp", strings.TrimSpace(string(jars)), "-d", classes}
 	if out, err := exec.CommandContext(t.Context(), javaCommand("javac"), append(args, sources...)...).CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)

@@ -13,7 +13,7 @@ start_tool_server() {
 compile() {
   needs javac=default-jdk-headless
   if [ -d "$KAFKA" ]; then jars=$KAFKA/../libs/'*'; else jars=$("$KAFKA" classpath); fi
-  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 17 -proc:none -cp "$jars" -d "$work/classes" "$@" >&2
+  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 25 -proc:none -cp "$jars" -d "$work/classes" "$@" >&2
 }
 
 # jvm CLASS ARGS...: replaces the calling shell with a JVM

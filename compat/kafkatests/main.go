@@ -1,5 +1,5 @@
 // Command kafkatests runs Apache Kafka's own integration tests, with a Sluice process in place of each broker and
-// controller. It needs Linux, JDK 17, Maven, unshare and ip.
+// controller. It needs Linux, JDK 25, Maven, unshare and ip.
 //
 //	kafkatests -bin bin/sluice [PATTERN...]    the tests whose Class#method matches a pattern; by default, all
 //	kafkatests -bin bin/sluice -short          the tests of short.txt, which CI runs
