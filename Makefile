@@ -12,7 +12,7 @@ RELEASED := 2d8f9d3 1348085 9a30bd80 30fe13f9 a64e3349 b9282887 65430c51 ffb3d52
 # Pinned tools, installed on first use. All checkouts share them, so each folder's name has the version.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/sluice/tools
 checksum = $(firstword $(shell cksum <$(1)))
-LINT_VERSION := v2.15.0
+LINT_VERSION := v2.16.0
 LINT := $(TOOLS)/golangci-lint-$(LINT_VERSION)/golangci-lint
 ZENSICAL := $(TOOLS)/zensical-$(call checksum,compat/site/requirements.txt)
 AZURITE_PINS := log/remotetest/azurite/testdata
