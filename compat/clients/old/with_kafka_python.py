@@ -3,7 +3,12 @@
 import itertools
 import sys
 
-from kafka import KafkaConsumer, KafkaProducer
+import six
+
+# The client carries a six that Python 3.12 and later cannot load.
+sys.modules.setdefault("kafka.vendor.six.moves", six.moves)
+
+from kafka import KafkaConsumer, KafkaProducer  # noqa: E402
 
 
 def produce(servers, topic, first, last):

@@ -8,6 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 BROKER, CA = os.environ["BROKER"], os.environ["BROKER_CA"]
 
+if "kafka-python-2.0" in sys.argv:  # It carries a six that Python 3.12 and later cannot load.
+    import six
+
+    sys.modules.setdefault("kafka.vendor.six.moves", six.moves)
+
 
 def confluent(mechanism, secret, timeout):
     from confluent_kafka import KafkaException, Producer
