@@ -57,6 +57,7 @@ type world struct {
 	pending map[uint64]map[kafkaproto.Offset]string
 	leaders map[uint64]uint64 // of each term
 	boots   int
+	trace   func(transport.Message) // sees each delivered message, if set
 }
 
 const segmentBytes = 2 << 10
@@ -244,6 +245,9 @@ func (w *world) deliver(i int, keep bool) {
 	}
 	if loadErr != nil {
 		return // truncated meanwhile, or the sender has crashed
+	}
+	if w.trace != nil {
+		w.trace(x.msg)
 	}
 	m := w.member(to)
 	if err := m.group.Step(&x.msg); err != nil {
