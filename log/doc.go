@@ -6,6 +6,8 @@
 //	segment    the bytes of one segment: .log and its indexes, in Kafka's formats and names
 //	index      the bytes of the files beside a .log
 //	journal    the broker's own log of votes, terms, no-ops and truncations
+//	raftdata   Raft's messages, entries and snapshots as plain values
+//	raftproto  converts those values for the Raft library
 //	producer   idempotence and open transactions of a partition, pure
 //	keyindex   from keys to batches
 //	lookup     finds records by key or offset, through small interfaces

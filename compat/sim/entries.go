@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -14,7 +13,7 @@ import (
 // entry is one of raft's, as the map from indexes to batches has it: a descriptor stands for a batch.
 type entry struct {
 	term uint64
-	kind pb.EntryType
+	kind raftdata.EntryType
 	data string
 }
 

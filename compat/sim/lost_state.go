@@ -8,11 +8,10 @@ import (
 	"slices"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -195,9 +194,9 @@ func (a *amnesia) observe(p transport.Packet) bool {
 	key := replicaKey{p.Message.Group, m.From}
 	switch {
 	case m.Reject:
-	case m.Type == pb.MsgApp, m.Type == pb.MsgAppResp:
+	case m.Type == raftdata.MsgApp, m.Type == raftdata.MsgAppResp:
 		a.acknowledged[key] = p.From
-	case (m.Type == pb.MsgVote || m.Type == pb.MsgVoteResp) && a.forgot[key] != 0:
+	case (m.Type == raftdata.MsgVote || m.Type == raftdata.MsgVoteResp) && a.forgot[key] != 0:
 		// The sender holds its locks here.
 		a.w.clock.AfterFunc(0, func() { a.w.fail("amnesia", "replica %v on %d has lost state and votes", key, p.From) })
 	}

@@ -4,9 +4,8 @@ import (
 	"slices"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -59,7 +58,7 @@ func (w *World) crashDuringReassignment(p *Part) {
 // reassignWithout extends a partition to all brokers while the victim receives none of its entries.
 func (w *World) reassignWithout(p *Part, leader, victim *Broker) bool {
 	w.drop = func(k transport.Packet) bool {
-		return k.Message.Group == p.id && k.To == victim.node && k.Message.Raft.Type == pb.MsgApp
+		return k.Message.Group == p.id && k.To == victim.node && k.Message.Raft.Type == raftdata.MsgApp
 	}
 	target := []kafkaproto.NodeID{leader.node}
 	for _, n := range w.pick(len(w.brokers)) {

@@ -5,11 +5,10 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -61,10 +60,10 @@ func (s *sparseTopic) wait(d time.Duration) {
 func TestQuiescenceRepairsLosses(t *testing.T) {
 	losses := map[string]func(p transport.Packet, committed uint64) bool{
 		"append": func(p transport.Packet, _ uint64) bool {
-			return p.To == 3 && p.Message.Raft.Type == pb.MsgApp
+			return p.To == 3 && p.Message.Raft.Type == raftdata.MsgApp
 		},
 		"response": func(p transport.Packet, _ uint64) bool {
-			return p.From == 3 && p.Message.Raft.Type == pb.MsgAppResp
+			return p.From == 3 && p.Message.Raft.Type == raftdata.MsgAppResp
 		},
 		"commit": func(p transport.Packet, committed uint64) bool {
 			return p.To == 3 && p.Message.Raft.Commit > committed

@@ -13,13 +13,12 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 	"github.com/sluicelog/sluice/txn/coordinator"
@@ -348,16 +347,16 @@ func (w *World) atWord(p transport.Packet) {
 	if p.Kind != transport.PacketRaft || w.healing {
 		return
 	}
-	word := p.Message.Raft.Type == pb.MsgVoteResp
+	word := p.Message.Raft.Type == raftdata.MsgVoteResp
 	for _, e := range p.Message.Raft.Entries {
-		word = word || e.Type != pb.EntryNormal
+		word = word || e.Type != raftdata.EntryNormal
 	}
 	if !word || !w.chance(w.mood.AtWord) {
 		return
 	}
 	b := w.broker(p.From)
 	after, kind := time.Duration(w.rng.IntN(300))*time.Microsecond, vfs.PowerCrash
-	if p.Message.Raft.Type == pb.MsgApp && w.rng.IntN(3) == 0 { // kill the receiver between writing and applying instead
+	if p.Message.Raft.Type == raftdata.MsgApp && w.rng.IntN(3) == 0 { // kill the receiver between writing and applying instead
 		b, after, kind = w.broker(p.To), time.Millisecond, vfs.KillCrash
 	}
 	boot, again := b.boot, w.rng.IntN(3) > 0

@@ -5,11 +5,10 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -20,7 +19,7 @@ func TestDeletedDirectoryExplainsOnlyItsOwnReplica(t *testing.T) {
 		clk := clock.NewManual(testStart)
 		s, l := replicaOf(t, fsys, clk, Config{})
 		noError(t, l.SetReplica(replica))
-		must(l.SaveHardState(pb.HardState{Term: 1}))
+		must(l.SaveHardState(journal.HardState{Term: 1}))
 		closeStore(t, s)
 
 		noError(t, fsys.Rename(l.dir, l.dir+"."+strings.Repeat("0", 32)+deleteSuffix))
@@ -45,9 +44,9 @@ func TestLostDirectoryOfAReturnedPartition(t *testing.T) {
 			noError(t, s.DeleteLogs(testID(1)))
 
 			l := must(s.OpenLog(testID(1), testTP(1), cfg))
-			noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+			noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 			appendEntries(t, l, entriesFrom(l, 1, 1, 0, 3))
-			must(l.SaveHardState(pb.HardState{Term: 1}))
+			must(l.SaveHardState(journal.HardState{Term: 1}))
 			noError(t, l.Flush())
 			if crash {
 				fsys = fsys.Crash(vfs.KillCrash)

@@ -5,9 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -20,14 +19,14 @@ func TestRestartedReplicaSurvivesDescriptorShortage(t *testing.T) {
 				fsys := withoutSyncFS(vfs.Memory())
 				o := steppedOptions(t, fsys)
 				o.Clock = clock.System
-				voters := pb.ConfState{Voters: []uint64{1, 2, 3}}
+				voters := journal.ConfState{Voters: []uint64{1, 2, 3}}
 
 				s := openStore(t, o)
 				l := must(s.OpenLog(testID(1), testTP(1), Config{IndexInterval: 1}))
 				noError(t, l.StartReplica(voters))
 				appendEntries(t, l, entriesFrom(l, 1, 1, 0, 6))
 				l.CommitEntries(3, 2)
-				must(l.SaveHardState(pb.HardState{Term: 1, Commit: 3}))
+				must(l.SaveHardState(journal.HardState{Term: 1, Commit: 3}))
 				closeStore(t, s)
 
 				s = openStore(t, o)

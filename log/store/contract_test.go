@@ -7,11 +7,10 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/internal/commit"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -157,13 +156,13 @@ func TestRetentionBeforeStartKeepsUncommittedEntries(t *testing.T) {
 	appendEntries(t, l, append(entriesFrom(l, 1, 1, 0, 3),
 		Entry{Index: 5, Term: 1, Kind: EntryLogStart, Data: LogStartProposal(3)[1:]},
 		Entry{Index: 6, Term: 1, Kind: EntryConfV2}))
-	must(l.SaveHardState(pb.HardState{Term: 1, Commit: 5}))
+	must(l.SaveHardState(journal.HardState{Term: 1, Commit: 5}))
 	closeStore(t, s)
 	s = openStore(t, steppedOptions(t, fsys))
 	defer closeStore(t, s)
 	s.retain()
 	l = s.Logs()[0]
-	noError(t, l.StartReplica(pb.ConfState{}))
+	noError(t, l.StartReplica(journal.ConfState{}))
 	if st := l.RaftStorage(); must(st.FirstIndex()) != 6 || st.Applied() != 5 || l.Size() != 0 {
 		t.Errorf("first index %d, applied %d, %d bytes; want 6, 5, 0", must(st.FirstIndex()), st.Applied(), l.Size())
 	}
@@ -214,7 +213,7 @@ func TestSnapshotIsConsistentDuringWrites(t *testing.T) {
 func TestVoteBelongsToItsTerm(t *testing.T) {
 	s, l := replicaOf(t, vfs.Memory(), clock.NewManual(testStart), Config{})
 	defer closeStore(t, s)
-	must(l.SaveHardState(pb.HardState{Term: 1, Vote: 2}))
+	must(l.SaveHardState(journal.HardState{Term: 1, Vote: 2}))
 	appendEntries(t, l, entriesFrom(l, 1, 3, 0, 0))
 	if hard, _, err := l.RaftStorage().InitialState(); err != nil || hard.Term != 3 || hard.Vote != 0 {
 		t.Errorf("hard state %+v, %v; want term 3 without a vote", hard, err)
@@ -225,7 +224,7 @@ func TestStopReplicaNeedsAppliedConfiguration(t *testing.T) {
 	s := openStore(t, steppedOptions(t, vfs.Memory()))
 	defer closeStore(t, s)
 	l := openLog(t, s, 1, Config{})
-	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1}}))
+	noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1}}))
 	appendEntries(t, l, []Entry{{Index: 2, Term: 1, Kind: EntryConfV2}})
 	l.CommitEntries(2, 0)
 	if l.StopReplica() == nil {
@@ -237,7 +236,7 @@ func TestStopReplicaNeedsCommittedEntries(t *testing.T) {
 	s := openStore(t, steppedOptions(t, vfs.Memory()))
 	defer closeStore(t, s)
 	l := openLog(t, s, 1, Config{})
-	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1}}))
+	noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1}}))
 	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 1))
 	if err := l.StopReplica(); err == nil || !strings.Contains(err.Error(), "committed") {
 		t.Errorf("StopReplica with uncommitted entries returned %v", err)

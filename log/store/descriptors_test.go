@@ -9,9 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -66,7 +65,7 @@ func TestReplicaSurvivesDescriptorShortage(t *testing.T) {
 		s := openStore(t, o)
 		defer s.Close()
 		l := must(s.OpenLog(testID(1), testTP(1), Config{SegmentBytes: 100}))
-		noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+		noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 		appendEntries(t, l, entriesFrom(l, 1, 1, 0, 6))
 		l.CommitEntries(5, 4)
 		s.Step()

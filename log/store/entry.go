@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"math"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // EntryKind says what a raft entry is to the log.
@@ -91,14 +90,14 @@ func LogStartProposal(start kafkaproto.Offset) []byte {
 }
 
 // EntryOf reads raft's entry. For a batch d says which one: its payload is the caller's to add.
-func EntryOf(e pb.Entry) (out Entry, d Descriptor, err error) {
+func EntryOf(e raftdata.Entry) (out Entry, d Descriptor, err error) {
 	out = Entry{Index: e.Index, Term: e.Term, Data: e.Data}
 	switch {
-	case e.Type == pb.EntryConfChange:
+	case e.Type == raftdata.EntryConfChange:
 		out.Kind = EntryConf
-	case e.Type == pb.EntryConfChangeV2:
+	case e.Type == raftdata.EntryConfChangeV2:
 		out.Kind = EntryConfV2
-	case e.Type != pb.EntryNormal:
+	case e.Type != raftdata.EntryNormal:
 		err = kafkaproto.Corruptf("raft entry %d has type %d", e.Index, e.Type)
 	case len(e.Data) == 0:
 		out.Kind, out.Data = EntryNoop, nil
@@ -119,14 +118,14 @@ func EntryOf(e pb.Entry) (out Entry, d Descriptor, err error) {
 }
 
 // raftEntry is what raft sees of a side entry.
-func raftEntry(s journal.Side) pb.Entry {
-	e := pb.Entry{Index: s.Index, Term: s.Term, Type: pb.EntryNormal}
+func raftEntry(s journal.Side) raftdata.Entry {
+	e := raftdata.Entry{Index: s.Index, Term: s.Term, Type: raftdata.EntryNormal}
 	switch s.Kind {
 	case journal.SideNoop:
 	case journal.SideConf:
-		e.Type, e.Data = pb.EntryConfChange, s.Data
+		e.Type, e.Data = raftdata.EntryConfChange, s.Data
 	case journal.SideConfV2:
-		e.Type, e.Data = pb.EntryConfChangeV2, s.Data
+		e.Type, e.Data = raftdata.EntryConfChangeV2, s.Data
 	case journal.SideLogStart:
 		e.Data = append([]byte{dataLogStart}, s.Data...)
 	case journal.SideRemote:

@@ -4,10 +4,9 @@ import (
 	"bytes"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 func TestDescriptor(t *testing.T) {
@@ -54,11 +53,11 @@ func TestEntryKinds(t *testing.T) {
 			t.Errorf("%+v came back as %+v, %v", e, got, err)
 		}
 	}
-	got, _, err := EntryOf(pb.Entry{Index: 1, Term: 1, Data: LogStartProposal(5)})
+	got, _, err := EntryOf(raftdata.Entry{Index: 1, Term: 1, Data: LogStartProposal(5)})
 	if err != nil || got.Kind != EntryLogStart {
 		t.Errorf("proposal of a log start read as %+v, %v", got, err)
 	}
-	for _, bad := range []pb.Entry{
+	for _, bad := range []raftdata.Entry{
 		{Data: []byte{0}}, {Data: []byte{dataLogStart, 1}}, {Data: []byte{dataDescriptor}}, {Type: 7},
 	} {
 		if got, _, err := EntryOf(bad); !kafkaproto.IsCorrupt(err) {
@@ -70,22 +69,22 @@ func TestEntryKinds(t *testing.T) {
 func FuzzDescriptor(f *testing.F) {
 	f.Add(Descriptor{Base: 7, Span: 3, Size: 99}.Append(nil), int32(0))
 	f.Add(LogStartProposal(9), int32(0))
-	f.Add([]byte(nil), int32(pb.EntryConfChangeV2))
+	f.Add([]byte(nil), int32(raftdata.EntryConfChangeV2))
 	f.Fuzz(func(t *testing.T, data []byte, kind int32) {
-		e, d, err := EntryOf(pb.Entry{Index: 3, Term: 2, Type: pb.EntryType(kind), Data: data})
+		e, d, err := EntryOf(raftdata.Entry{Index: 3, Term: 2, Type: raftdata.EntryType(kind), Data: data})
 		if err != nil {
 			if !kafkaproto.IsCorrupt(err) {
 				t.Fatalf("error is not marked corrupt: %v", err)
 			}
 			return
 		}
-		again := pb.Entry{}
+		again := raftdata.Entry{}
 		if e.Kind == EntryData {
 			again.Data = d.Append(nil)
 		} else {
 			again = raftEntry(e.side(10))
 		}
-		if again.Type != pb.EntryType(kind) || !bytes.Equal(again.Data, data) {
+		if again.Type != raftdata.EntryType(kind) || !bytes.Equal(again.Data, data) {
 			t.Fatalf("%d %x came back as %d %x", kind, data, again.Type, again.Data)
 		}
 	})

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
@@ -73,7 +71,7 @@ func replicaOf(t *testing.T, fsys vfs.FS, clk *clock.Manual, cfg Config) (*Store
 	o.knobs = knobs{manual: true}
 	s := openStore(t, o)
 	l := must(s.OpenLog(testID(1), testTP(1), cfg))
-	if err := l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}); err != nil {
+	if err := l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}); err != nil {
 		t.Fatal(err)
 	}
 	return s, l
@@ -121,7 +119,7 @@ func TestEpochFileOfReplica(t *testing.T) {
 		if err := l.Flush(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := l.SaveHardState(pb.HardState{Term: 8, Commit: 10}); err != nil {
+		if _, err := l.SaveHardState(journal.HardState{Term: 8, Commit: 10}); err != nil {
 			t.Fatal(err)
 		}
 		l.CommitEntries(10, 6)

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
+	"github.com/sluicelog/sluice/log/raftproto"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -115,7 +116,7 @@ func (f *raftForm) restart() {
 			closeStore(f.c.t, n.s)
 			n.rn, n.s = nil, nil
 		}
-		var conf pb.ConfState
+		var conf journal.ConfState
 		for _, m := range f.c.nodes {
 			conf.Voters = append(conf.Voters, m.id)
 		}
@@ -277,12 +278,12 @@ func (s *switcher) propose(b batch.Batch) {
 func (s *switcher) flush() {
 	for s.rn.HasReady() {
 		for _, m := range s.rn.Ready().Messages {
-			switch m.To {
+			switch m.GetTo() {
 			case raft.LocalAppendThread:
 				s.write(m)
 			case raft.LocalApplyThread:
 				hw := s.l.HighWatermark()
-				for _, e := range m.Entries {
+				for _, e := range raftproto.ToEntries(m.Entries) {
 					if ent, d, err := EntryOf(e); err != nil {
 						s.t.Errorf("entry: %v", err)
 					} else if ent.Kind == EntryData {
@@ -300,9 +301,9 @@ func (s *switcher) flush() {
 	}
 }
 
-func (s *switcher) write(m pb.Message) {
+func (s *switcher) write(m *pb.Message) {
 	var ents []Entry
-	for _, e := range m.Entries {
+	for _, e := range raftproto.ToEntries(m.Entries) {
 		ent, d, err := EntryOf(e)
 		if err != nil {
 			s.t.Errorf("entry: %v", err)
@@ -314,8 +315,8 @@ func (s *switcher) write(m pb.Message) {
 		ents = append(ents, ent)
 	}
 	_, err := s.l.AppendEntries(ents)
-	if m.Term > 0 {
-		_, err2 := s.l.SaveHardState(pb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit})
+	if m.GetTerm() > 0 {
+		_, err2 := s.l.SaveHardState(journal.HardState{Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()})
 		err = errors.Join(err, err2)
 	}
 	if err = errors.Join(err, s.l.Flush()); err != nil {
@@ -325,13 +326,13 @@ func (s *switcher) write(m pb.Message) {
 
 // replicate and solo change the form.
 func (s *switcher) replicate() {
-	if err := s.l.StartReplica(pb.ConfState{Voters: []uint64{1}}); err != nil {
+	if err := s.l.StartReplica(journal.ConfState{Voters: []uint64{1}}); err != nil {
 		s.t.Fatal(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.l.RaftStorage()
-	rn, err := raft.NewRawNode(&raft.Config{ID: 1, ElectionTick: 10, HeartbeatTick: 1, Storage: st, Applied: st.Applied(),
+	rn, err := raft.NewRawNode(&raft.Config{ID: 1, ElectionTick: 10, HeartbeatTick: 1, Storage: st.ForRawNode(), Applied: st.Applied(),
 		AsyncStorageWrites: true, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 8, DisableProposalForwarding: true,
 		Logger: quietLogger{}})
 	if err != nil {
@@ -342,7 +343,7 @@ func (s *switcher) replicate() {
 		s.t.Fatal(err)
 	}
 	s.flush()
-	s.term = rn.BasicStatus().Term
+	s.term = rn.BasicStatus().GetTerm()
 }
 
 func (s *switcher) solo() {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -390,7 +389,7 @@ func TestRollsToShrinkLeaveHalfOfTheReserve(t *testing.T) {
 func TestRollForANewReplicaLeavesTheReserve(t *testing.T) {
 	r := newCrowdedStore(t, 20, Config{})
 	l := must(r.s.OpenLog(testID(3), testTP(3), Config{}))
-	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+	noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 12))
 	l.CommitEntries(13, 12)
 

@@ -10,11 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/internal/commit"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -219,7 +218,7 @@ func TestPagesAreTheKernelsWithoutABudget(t *testing.T) {
 func TestPagesOfFollowersAreGivenBackSooner(t *testing.T) {
 	inPageTest(t, 1<<30, func(h *hintFS, s *Store) {
 		led, followed := openLog(t, s, 1, Config{Strict: true}), must(s.OpenLog(testID(2), testTP(2), Config{Strict: true}))
-		if err := followed.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}); err != nil {
+		if err := followed.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}); err != nil {
 			t.Fatal(err)
 		}
 		appendMiB(t, led, 60)

@@ -7,9 +7,10 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftproto"
 )
 
-// ForRawNode returns the value for raft.Config.Storage. It differs from s only in InitialState, whose commit index
+// ForRawNode returns the value for raft.Config.Storage. It converts the results of s. In InitialState, the commit index
 // also covers every configuration change in the log except the last. Raft then hands those entries out to be
 // applied, as it does for any other commit.
 //
@@ -25,10 +26,22 @@ func (s *RaftStorage) ForRawNode() raft.Storage { return rawNodeStorage{s} }
 type rawNodeStorage struct{ *RaftStorage }
 
 // InitialState implements raft.Storage.
-func (s rawNodeStorage) InitialState() (pb.HardState, pb.ConfState, error) {
+func (s rawNodeStorage) InitialState() (*pb.HardState, *pb.ConfState, error) {
 	hard, conf, err := s.RaftStorage.InitialState()
 	hard.Commit = max(hard.Commit, supersededConf(s.l.raft.view.Load()))
-	return hard, conf, err
+	return raftproto.FromHardState(hard), raftproto.FromConfState(conf), err
+}
+
+// Entries implements raft.Storage.
+func (s rawNodeStorage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
+	entries, err := s.RaftStorage.Entries(lo, hi, maxSize)
+	return raftproto.FromEntries(entries), err
+}
+
+// Snapshot implements raft.Storage.
+func (s rawNodeStorage) Snapshot() (*pb.Snapshot, error) {
+	snap, err := s.RaftStorage.Snapshot()
+	return raftproto.FromSnapshot(snap), err
 }
 
 // supersededConf is the index of the second-to-last configuration change in the log, or 0. Recovery has already

@@ -6,14 +6,15 @@ import (
 	"sort"
 
 	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
+	"github.com/sluicelog/sluice/log/raftproto"
 )
 
-// RaftStorage is raft's view of a log in its replicated form:
+// RaftStorage is raft's view of a log in its replicated form, in plain values. ForRawNode adapts it to raft.Storage.
 //
 //	index     ...  7      8       9      10      11     12
 //	journal              noop                   conf             side entries
@@ -25,8 +26,6 @@ import (
 // writes. An error that is neither raft.ErrCompacted nor raft.ErrUnavailable makes raft panic: the
 // log is offline then, and its group must be taken out of use.
 type RaftStorage struct{ l *Log }
-
-var _ raft.Storage = (*RaftStorage)(nil)
 
 // RaftStorage gives raft's view of the log; StartReplica must have been called.
 func (l *Log) RaftStorage() *RaftStorage {
@@ -43,13 +42,13 @@ func panicNotReplicated(l *Log) { panic("store: " + l.tp.String() + " is not in 
 
 // InitialState gives term, vote and commit index, with the commit index clamped to what the log
 // has: its own tail may be lost when the quorum did not need it, and raft panics on any other value.
-func (s *RaftStorage) InitialState() (pb.HardState, pb.ConfState, error) {
+func (s *RaftStorage) InitialState() (journal.HardState, journal.ConfState, error) {
 	g := s.l.raft.view.Load()
-	hard := pb.HardState{Term: g.HardState.Term, Vote: g.HardState.Vote, Commit: s.commit(g)}
+	hard := journal.HardState{Term: g.HardState.Term, Vote: g.HardState.Vote, Commit: s.commit(g)}
 	if term := g.LastTerm(); term > hard.Term {
 		hard.Term, hard.Vote = term, raft.None
 	}
-	return hard, confToRaft(g.Conf.State), nil
+	return hard, g.Conf.State, nil
 }
 
 func (s *RaftStorage) commit(g *journal.GroupState) uint64 {
@@ -114,7 +113,7 @@ func (s *RaftStorage) Term(i uint64) (uint64, error) {
 
 // Entries gives the entries of [lo, hi), at most maxSize bytes of them as raft counts, at least one.
 // The slice and all data in it are the caller's.
-func (s *RaftStorage) Entries(lo, hi, maxSize uint64) ([]pb.Entry, error) {
+func (s *RaftStorage) Entries(lo, hi, maxSize uint64) ([]raftdata.Entry, error) {
 	l := s.l
 	g := l.raft.view.Load()
 	switch last := l.raft.last.Load(); {
@@ -160,7 +159,7 @@ func cap64(maxSize uint64) uint64 { return min(maxSize/leastEntry, 1<<16) + 64 }
 // collector makes raft's entries.
 type collector struct {
 	g         *journal.GroupState
-	out       []pb.Entry
+	out       []raftdata.Entry
 	size, max uint64
 	hi        uint64 // the index behind the last entry that may come
 	data      []byte // where descriptors are encoded, one behind the other
@@ -169,7 +168,7 @@ type collector struct {
 
 // take adds the entry at index; false when that is enough.
 func (c *collector) take(index uint64, s slot) bool {
-	e := pb.Entry{Index: index, Type: pb.EntryNormal}
+	e := raftdata.Entry{Index: index, Type: raftdata.EntryNormal}
 	if s.size == 0 {
 		side, ok := sideAt(c.g, index)
 		if !ok {
@@ -186,7 +185,7 @@ func (c *collector) take(index uint64, s slot) bool {
 		e.Data = c.data[at:len(c.data):len(c.data)]
 		e.Term, _ = c.g.TermAt(index)
 	}
-	c.size += uint64(e.Size())
+	c.size += uint64(raftproto.EntrySize(&e))
 	if c.size > c.max && len(c.out) > 0 {
 		return false
 	}
@@ -296,48 +295,48 @@ func (l *Log) startOfEntry(g *journal.GroupState, index uint64) (kafkaproto.Offs
 
 // Snapshot is snapshot for Raft, which panics on any error but ErrSnapshotTemporarilyUnavailable. As in Entries, the log
 // then goes offline, so that only its group stops.
-func (s *RaftStorage) Snapshot() (pb.Snapshot, error) {
+func (s *RaftStorage) Snapshot() (raftdata.Snapshot, error) {
 	first := s.l.raft.view.Load().FirstIndex()
 	snap, err := s.snapshot()
 	if err == nil || errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
 		return snap, err
 	}
 	if s.l.raft.view.Load().FirstIndex() != first { // retention or compaction has removed segments meanwhile
-		return pb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+		return raftdata.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
 	}
 
 	s.l.goOffline(err)
-	return pb.Snapshot{}, err
+	return raftdata.Snapshot{}, err
 }
 
 // snapshot stands for everything that is committed: metadata and a reference to files. It is not
 // available while a committed configuration change waits to be applied.
-func (s *RaftStorage) snapshot() (pb.Snapshot, error) {
+func (s *RaftStorage) snapshot() (raftdata.Snapshot, error) {
 	s.l.mu.Lock() // Export calls this during appends
 	g := s.l.raft.view.Load()
 	start := s.l.StartOffset() // before the commit index, so that it is not a later entry's
 	index, last, next := s.commit(g), s.l.raft.last.Load(), s.l.EndOffset()
 	s.l.mu.Unlock()
 	if confAppliedTo(g) < index || g.Conf.Index > index {
-		return pb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+		return raftdata.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	term, ok := g.TermAt(index)
 	if !ok {
-		return pb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+		return raftdata.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	var err error
 	if index < last {
 		next, err = s.l.endOfPrefix(g, index, last)
 	}
 	if outOfDescriptors(err) {
-		return pb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+		return raftdata.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	if err != nil {
-		return pb.Snapshot{}, s.l.readFailed(fmt.Errorf("snapshot at entry %d: %w", index, err))
+		return raftdata.Snapshot{}, s.l.readFailed(fmt.Errorf("snapshot at entry %d: %w", index, err))
 	}
 	ref := SnapshotRef{Next: next, LogStart: max(start, logStartAt(g, index))}
-	return pb.Snapshot{Data: ref.Append(nil), Metadata: pb.SnapshotMetadata{
-		Index: index, Term: term, ConfState: confToRaft(g.Conf.State)}}, nil
+	return raftdata.Snapshot{Data: ref.Append(nil), Metadata: raftdata.SnapshotMetadata{
+		Index: index, Term: term, ConfState: g.Conf.State}}, nil
 }
 
 // endOfPrefix is the offset behind the entries up to index; last is the log's last entry.
@@ -354,16 +353,6 @@ func (l *Log) endOfPrefix(g *journal.GroupState, index, last uint64) (kafkaproto
 // OffsetBehind is the offset behind the entries up to index: where the log of a replica ends that has those.
 func (l *Log) OffsetBehind(index uint64) (kafkaproto.Offset, error) {
 	return l.endOfPrefix(l.raft.view.Load(), index, l.raft.last.Load())
-}
-
-func confToRaft(c journal.ConfState) pb.ConfState {
-	return pb.ConfState{Voters: c.Voters, VotersOutgoing: c.VotersOutgoing, Learners: c.Learners,
-		LearnersNext: c.LearnersNext, AutoLeave: c.AutoLeave}
-}
-
-func confFromRaft(c pb.ConfState) journal.ConfState {
-	return journal.ConfState{Voters: c.Voters, VotersOutgoing: c.VotersOutgoing, Learners: c.Learners,
-		LearnersNext: c.LearnersNext, AutoLeave: c.AutoLeave}
 }
 
 // replicated reports whether the configuration makes the log part of a group: without one it is in

@@ -16,6 +16,8 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
+	"github.com/sluicelog/sluice/log/raftproto"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -30,8 +32,8 @@ type storageModel struct {
 	l   *Log
 
 	want   *raft.MemoryStorage
-	conf   pb.ConfState // in force; MemoryStorage knows it with the next snapshot only
-	confAt uint64       // the entry that brought it
+	conf   journal.ConfState // in force; MemoryStorage knows it with the next snapshot only
+	confAt uint64            // the entry that brought it
 	ends   []kafkaproto.Offset
 	starts []kafkaproto.Offset // log start by index, as its entries give it
 	commit uint64
@@ -42,7 +44,7 @@ type storageModel struct {
 }
 
 // handedOut is what Entries gave, and a copy of it: raft keeps what it was given.
-type handedOut struct{ got, copied []pb.Entry }
+type handedOut struct{ got, copied []raftdata.Entry }
 
 // storageSeen counts what the runs have met.
 type storageSeen struct{ compacted, cleaned, cut, disk, pending, restarts, power int }
@@ -50,7 +52,7 @@ type storageSeen struct{ compacted, cleaned, cut, disk, pending, restarts, power
 func newStorageModel(t testing.TB, cfg Config, seed uint64) *storageModel {
 	m := &storageModel{
 		t: t, fs: vfs.PowerLoss(seed), clk: clock.NewManual(testStart), cfg: cfg,
-		want: raft.NewMemoryStorage(), conf: pb.ConfState{Voters: []uint64{1, 2, 3}},
+		want: raft.NewMemoryStorage(), conf: journal.ConfState{Voters: []uint64{1, 2, 3}},
 		ends: []kafkaproto.Offset{0}, starts: []kafkaproto.Offset{0},
 	}
 	m.open()
@@ -64,7 +66,7 @@ func (m *storageModel) open() {
 	m.s = openStore(m.t, o)
 	l, err := m.s.OpenLog(testID(1), testTP(1), m.cfg)
 	if err == nil {
-		err = errors.Join(l.Offline(), l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+		err = errors.Join(l.Offline(), l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	}
 	if err != nil {
 		m.t.Fatalf("open: %v", err)
@@ -89,7 +91,7 @@ func (m *storageModel) write(t *rapid.T, keep uint64, elect bool) {
 	for _, k := range kinds {
 		ents = append(ents, Entry{Kind: k})
 	}
-	var same []pb.Entry
+	var same []raftdata.Entry
 	for i := range ents {
 		same = append(same, m.fill(t, &ents[i]))
 	}
@@ -99,16 +101,16 @@ func (m *storageModel) write(t *rapid.T, keep uint64, elect bool) {
 	if _, err := m.l.AppendEntries(ents); err != nil {
 		t.Fatalf("append: %v", err)
 	}
-	if err := m.want.Append(same); err != nil {
+	if err := m.want.Append(raftproto.FromEntries(same)); err != nil {
 		t.Fatalf("append to memory: %v", err)
 	}
 }
 
 // fill makes up an entry, and gives raft's form of it.
-func (m *storageModel) fill(t *rapid.T, e *Entry) pb.Entry {
+func (m *storageModel) fill(t *rapid.T, e *Entry) raftdata.Entry {
 	end, start := m.ends[m.last()], m.starts[m.last()]
 	e.Index, e.Term = m.last()+1, m.term
-	same := pb.Entry{Index: e.Index, Term: e.Term}
+	same := raftdata.Entry{Index: e.Index, Term: e.Term}
 	switch e.Kind {
 	case EntryData:
 		var vals []string
@@ -121,9 +123,9 @@ func (m *storageModel) fill(t *rapid.T, e *Entry) pb.Entry {
 		end = e.Batch.NextOffset()
 		same.Data = DescribeBatch(e.Batch).Append(nil)
 	case EntryConf, EntryConfV2:
-		same.Type = pb.EntryConfChange
+		same.Type = raftdata.EntryConfChange
 		if e.Kind == EntryConfV2 {
-			same.Type = pb.EntryConfChangeV2
+			same.Type = raftdata.EntryConfChangeV2
 		}
 		e.Data = rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "change")
 		if len(e.Data) == 0 {
@@ -141,11 +143,11 @@ func (m *storageModel) fill(t *rapid.T, e *Entry) pb.Entry {
 }
 
 func (m *storageModel) saveHardState(t *rapid.T) {
-	hs := pb.HardState{Term: m.term, Vote: rapid.Uint64Range(0, 3).Draw(t, "vote"), Commit: m.commit}
+	hs := journal.HardState{Term: m.term, Vote: rapid.Uint64Range(0, 3).Draw(t, "vote"), Commit: m.commit}
 	if _, err := m.l.SaveHardState(hs); err != nil {
 		t.Fatalf("hard state: %v", err)
 	}
-	_ = m.want.SetHardState(hs)
+	_ = m.want.SetHardState(raftproto.FromHardState(hs))
 }
 
 // commitSome moves the commit index.
@@ -168,7 +170,7 @@ func (m *storageModel) pendingConf() uint64 {
 		if err != nil {
 			m.t.Fatalf("entry %d of memory: %v", i, err)
 		}
-		if e[0].Type != pb.EntryNormal {
+		if e[0].GetType() != pb.EntryNormal {
 			return i
 		}
 	}
@@ -183,7 +185,7 @@ func (m *storageModel) first() uint64 {
 // applyConf applies the committed configuration changes.
 func (m *storageModel) applyConf(t *rapid.T) {
 	for at := m.pendingConf(); at > 0; at = m.pendingConf() {
-		m.conf = pb.ConfState{
+		m.conf = journal.ConfState{
 			Voters:   rapid.SliceOfNDistinct(rapid.Uint64Range(1, 9), 1, 4, rapid.ID).Draw(t, "voters"),
 			Learners: []uint64{at + 10}, AutoLeave: rapid.Bool().Draw(t, "leave"),
 		}
@@ -265,7 +267,7 @@ func (m *storageModel) check(t *rapid.T) {
 	}
 	hs, conf, err := got.InitialState()
 	wantHS, _, _ := m.want.InitialState()
-	if err != nil || hs != wantHS || !reflect.DeepEqual(conf, m.conf) {
+	if err != nil || hs != (journal.HardState{Term: wantHS.GetTerm(), Vote: wantHS.GetVote(), Commit: wantHS.GetCommit()}) || !reflect.DeepEqual(conf, m.conf) {
 		t.Fatalf("initial state %+v %+v %v, want %+v %+v", hs, conf, err, wantHS, m.conf)
 	}
 	for i := uint64(0); i <= last+2; i++ {
@@ -304,7 +306,7 @@ func (m *storageModel) checkEntries(t *rapid.T, got *RaftStorage, last uint64) {
 		t.Fatalf("entries [%d, %d) of %d bytes in [%d, %d]: %d, %v; want %d, %v", lo, hi, size, m.first(), last,
 			len(ents), err, len(want), wantErr)
 	}
-	var copied []pb.Entry
+	var copied []raftdata.Entry
 	for i := range want {
 		g, w := ents[i], want[i]
 		if g.Index != w.Index || g.Term != w.Term || g.Type != w.Type || !bytes.Equal(g.Data, w.Data) {
@@ -316,7 +318,7 @@ func (m *storageModel) checkEntries(t *rapid.T, got *RaftStorage, last uint64) {
 	if len(ents) > 0 && len(m.handed) < 50 {
 		m.handed = append(m.handed, handedOut{ents, copied})
 		// As raft may do: it must not reach anybody else's entries.
-		_, _ = append(ents, pb.Entry{Index: 99}), append(ents[0].Data, 99)
+		_, _ = append(ents, raftdata.Entry{Index: 99}), append(ents[0].Data, 99)
 	}
 }
 
@@ -335,14 +337,14 @@ func (m *storageModel) checkBehind(t *rapid.T, last uint64) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d, err := ParseDescriptor(ents[0].Data); err == nil && ents[0].Type == pb.EntryNormal {
+		if d, err := ParseDescriptor(ents[0].Data); err == nil && ents[0].GetType() == pb.EntryNormal {
 			want += int64(d.Size)
 		}
 	}
 }
 
 // entriesOf asks MemoryStorage, which panics where raft must never ask.
-func entriesOf(s *raft.MemoryStorage, lo, hi, size uint64) (ents []pb.Entry, err error) {
+func entriesOf(s *raft.MemoryStorage, lo, hi, size uint64) (ents []raftdata.Entry, err error) {
 	if last, _ := s.LastIndex(); hi > last+1 {
 		err = raft.ErrUnavailable
 		if first, _ := s.FirstIndex(); lo < first {
@@ -350,7 +352,8 @@ func entriesOf(s *raft.MemoryStorage, lo, hi, size uint64) (ents []pb.Entry, err
 		}
 		return nil, err
 	}
-	return s.Entries(lo, hi, size)
+	entries, err := s.Entries(lo, hi, size)
+	return raftproto.ToEntries(entries), err
 }
 
 func (m *storageModel) checkSnapshot(t *rapid.T, got *RaftStorage) {
@@ -369,11 +372,13 @@ func (m *storageModel) checkSnapshot(t *rapid.T, got *RaftStorage) {
 		}
 		return
 	}
-	want := pb.Snapshot{}
-	if old, _ := m.want.Snapshot(); m.commit > old.Metadata.Index {
-		want, err = m.want.CreateSnapshot(m.commit, &m.conf, nil)
+	old, _ := m.want.Snapshot()
+	want := raftproto.ToSnapshot(old)
+	if m.commit > want.Metadata.Index {
+		var created *pb.Snapshot
+		created, err = m.want.CreateSnapshot(m.commit, raftproto.FromConfState(m.conf), nil)
+		want = raftproto.ToSnapshot(created)
 	} else {
-		want = old
 		want.Metadata.ConfState = m.conf // MemoryStorage learns it with a later index only
 	}
 	if err != nil {

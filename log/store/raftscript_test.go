@@ -18,7 +18,10 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
+	"github.com/sluicelog/sluice/log/raftdata"
+	"github.com/sluicelog/sluice/log/raftproto"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -38,8 +41,8 @@ type scripted struct {
 	fs   *vfs.PowerFS
 	s    *Store
 	l    *Log
-	hard pb.HardState
-	conf pb.ConfState // at the start
+	hard *pb.HardState
+	conf *pb.ConfState // at the start
 }
 
 var _ rafttest.Storage = (*scripted)(nil)
@@ -55,18 +58,18 @@ func newScripted(t *testing.T, env *rafttest.InteractionEnv, id uint64, mem raft
 	var err error
 	_, n.conf, err = mem.InitialState()
 	must(err)
-	n.open(n.conf)
+	n.open(raftproto.ToConfState(n.conf))
 	first, err := mem.FirstIndex()
 	must(err)
 	if first > 1 {
 		term, err := mem.Term(first - 1)
 		must(err)
-		must(n.ApplySnapshot(pb.Snapshot{Metadata: pb.SnapshotMetadata{Index: first - 1, Term: term, ConfState: n.conf}}))
+		must(n.ApplySnapshot(&pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: new(first - 1), Term: &term, ConfState: n.conf}}))
 	}
 	return n
 }
 
-func (n *scripted) open(conf pb.ConfState) {
+func (n *scripted) open(conf journal.ConfState) {
 	n.t.Helper()
 	n.s = openStore(n.t, testOptions(n.t, n.fs, clock.NewManual(testStart)))
 	var err error
@@ -82,18 +85,18 @@ func (n *scripted) open(conf pb.ConfState) {
 }
 
 // InitialState leaves out what our log adds: its term is not below that of its entries.
-func (n *scripted) InitialState() (pb.HardState, pb.ConfState, error) { return n.hard, n.conf, nil }
+func (n *scripted) InitialState() (*pb.HardState, *pb.ConfState, error) { return n.hard, n.conf, nil }
 
 func (n *scripted) FirstIndex() (uint64, error)   { return n.l.RaftStorage().FirstIndex() }
 func (n *scripted) LastIndex() (uint64, error)    { return n.l.RaftStorage().LastIndex() }
 func (n *scripted) Term(i uint64) (uint64, error) { return n.l.RaftStorage().Term(i) }
-func (n *scripted) SetHardState(hs pb.HardState) error {
+func (n *scripted) SetHardState(hs *pb.HardState) error {
 	n.hard = hs
-	return n.durable(n.l.SaveHardState(hs))
+	return n.durable(n.l.SaveHardState(journal.HardState{Term: hs.GetTerm(), Vote: hs.GetVote(), Commit: hs.GetCommit()}))
 }
 
 // Snapshot is the newest one that the script's state machine has, as with raft's own storage.
-func (n *scripted) Snapshot() (pb.Snapshot, error) {
+func (n *scripted) Snapshot() (*pb.Snapshot, error) {
 	all := n.env.Nodes[n.id-1].History
 	return all[len(all)-1], nil
 }
@@ -105,7 +108,7 @@ func (n *scripted) durable(_ Ticket, err error) error {
 	return n.l.Flush()
 }
 
-func (n *scripted) Entries(lo, hi, maxSize uint64) ([]pb.Entry, error) {
+func (n *scripted) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 	ents, err := n.l.RaftStorage().Entries(lo, hi, math.MaxUint64)
 	if err != nil {
 		return nil, err
@@ -122,11 +125,11 @@ func (n *scripted) Entries(lo, hi, maxSize uint64) ([]pb.Entry, error) {
 		case EntryNoop, EntryLogStart:
 			ents[i].Data = nil
 		}
-		if size += uint64(ents[i].Size()); i > 0 && size > maxSize {
-			return ents[:i], nil
+		if size += uint64(raftproto.EntrySize(&ents[i])); i > 0 && size > maxSize {
+			return raftproto.FromEntries(ents[:i]), nil
 		}
 	}
-	return ents, nil
+	return raftproto.FromEntries(ents), nil
 }
 
 // value is the record of the batch that an entry stands for.
@@ -169,13 +172,13 @@ func wrapped(value []byte, at kafkaproto.Offset, term uint64) batch.Batch {
 	return b
 }
 
-func (n *scripted) Append(ents []pb.Entry) error {
-	for _, re := range ents { // one by one: offsets are those of the log as it is then
+func (n *scripted) Append(ents []*pb.Entry) error {
+	for _, re := range raftproto.ToEntries(ents) { // one by one: offsets are those of the log as it is then
 		e := Entry{Index: re.Index, Term: re.Term, Data: re.Data}
 		switch {
-		case re.Type == pb.EntryConfChange:
+		case re.Type == raftdata.EntryConfChange:
 			e.Kind = EntryConf
-		case re.Type == pb.EntryConfChangeV2:
+		case re.Type == raftdata.EntryConfChangeV2:
 			e.Kind = EntryConfV2
 		case len(re.Data) == 0:
 			e.Kind = EntryNoop
@@ -208,8 +211,8 @@ func (n *scripted) offsetOf(index uint64) (kafkaproto.Offset, error) {
 
 // ApplySnapshot installs files with one batch, whose record is the script's content. Its offset is the index:
 // each node counts its own offsets, and none can be above.
-func (n *scripted) ApplySnapshot(snap pb.Snapshot) error {
-	meta := snap.Metadata
+func (n *scripted) ApplySnapshot(snap *pb.Snapshot) error {
+	meta := raftproto.ToSnapshot(snap).Metadata
 	next := kafkaproto.Offset(meta.Index)
 	b := wrapped(snap.Data, next-1, meta.Term)
 	producers := producer.New(producer.Options{})
@@ -229,7 +232,7 @@ func (n *scripted) ApplySnapshot(snap pb.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	_, err = n.l.InstallSnapshot(pb.Snapshot{Data: SnapshotRef{Next: next, LogStart: next - 1}.Append(nil), Metadata: meta}, stage)
+	_, err = n.l.InstallSnapshot(raftdata.Snapshot{Data: SnapshotRef{Next: next, LogStart: next - 1}.Append(nil), Metadata: meta}, stage)
 	return err
 }
 
@@ -239,10 +242,10 @@ func (n *scripted) Compact(index uint64) error {
 	if err != nil {
 		return err
 	}
-	commit := min(n.hard.Commit, last)
+	commit := min(n.hard.GetCommit(), last)
 	for _, h := range n.env.Nodes[n.id-1].History {
-		if h.Metadata.Index == commit {
-			if err := n.durable(n.l.SaveConf(commit, h.Metadata.ConfState)); err != nil {
+		if h.GetMetadata().GetIndex() == commit {
+			if err := n.durable(n.l.SaveConf(commit, raftproto.ToConfState(h.GetMetadata().GetConfState()))); err != nil {
 				return err
 			}
 		}
@@ -279,7 +282,7 @@ func (n *scripted) check() {
 	before := all()
 	n.fs = n.fs.Crash(vfs.PowerCrash)
 	_ = n.s.Close() // it has crashed
-	n.open(pb.ConfState{})
+	n.open(journal.ConfState{})
 	if after := all(); after != before {
 		n.t.Errorf("node %d had\n%s, and after a power loss\n%s", n.id, before, after)
 	}

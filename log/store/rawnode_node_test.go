@@ -10,9 +10,13 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
+	"github.com/sluicelog/sluice/log/raftproto"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -31,7 +35,7 @@ type rnode struct {
 	rn      *raft.RawNode // nil: the node is down
 	durable atomic.Uint64
 	last    Ticket
-	hard    pb.HardState
+	hard    journal.HardState
 	waiting []rwaiting
 	// Payloads of entries that raft has not handed back yet.
 	arrived  map[entryID]batch.Batch
@@ -41,12 +45,12 @@ type rnode struct {
 
 type rwaiting struct {
 	ticket Ticket
-	resp   []pb.Message
+	resp   []*pb.Message
 }
 
 // rmessage is a message on its way, with the batches of its entries, or the files of its snapshot.
 type rmessage struct {
-	pb.Message
+	*pb.Message
 	batches []batch.Batch
 	files   *Export
 }
@@ -96,7 +100,7 @@ func (n *rnode) open() error {
 }
 
 // start boots raft over what is on disk. conf is of a group that has no entry yet.
-func (n *rnode) start(conf pb.ConfState) error {
+func (n *rnode) start(conf journal.ConfState) error {
 	if err := n.open(); err != nil {
 		return err
 	}
@@ -117,7 +121,7 @@ func (n *rnode) start(conf pb.ConfState) error {
 		return err
 	}
 	n.rn, err = raft.NewRawNode(&raft.Config{
-		ID: n.id, ElectionTick: 1 << 20, HeartbeatTick: 1, Storage: st, Applied: st.Applied(),
+		ID: n.id, ElectionTick: 1 << 20, HeartbeatTick: 1, Storage: st.ForRawNode(), Applied: st.Applied(),
 		AsyncStorageWrites: true, MaxSizePerMsg: 300, MaxInflightMsgs: 8, MaxCommittedSizePerReady: 500,
 		DisableProposalForwarding: true, Logger: n.c.quiet,
 	})
@@ -177,10 +181,10 @@ func (n *rnode) flush() error {
 			return nil
 		}
 		rd := n.rn.Ready()
-		var send []pb.Message
+		var send []*pb.Message
 		for _, m := range rd.Messages {
 			var err error
-			switch m.To {
+			switch m.GetTo() {
 			case raft.LocalAppendThread:
 				err = n.storageAppend(m)
 			case raft.LocalApplyThread:
@@ -198,9 +202,9 @@ func (n *rnode) flush() error {
 	}
 }
 
-func (n *rnode) respond(resp []pb.Message) error {
+func (n *rnode) respond(resp []*pb.Message) error {
 	for _, m := range resp {
-		if m.To != n.id {
+		if m.GetTo() != n.id {
 			n.send(m)
 		} else if err := n.rn.Step(m); err != nil {
 			return err
@@ -209,12 +213,12 @@ func (n *rnode) respond(resp []pb.Message) error {
 	return nil
 }
 
-func (n *rnode) storageAppend(m pb.Message) error {
-	if m.Snapshot != nil && !raft.IsEmptySnap(*m.Snapshot) {
+func (n *rnode) storageAppend(m *pb.Message) error {
+	if !raft.IsEmptySnap(m.Snapshot) {
 		if n.stage == nil {
 			return errors.New("a snapshot without files")
 		}
-		t, err := n.l.InstallSnapshot(*m.Snapshot, n.stage)
+		t, err := n.l.InstallSnapshot(raftproto.ToSnapshot(m.Snapshot), n.stage)
 		if err != nil {
 			return err
 		}
@@ -222,7 +226,7 @@ func (n *rnode) storageAppend(m pb.Message) error {
 		n.c.seen.installs++
 	}
 	var ents []Entry
-	for _, re := range m.Entries {
+	for _, re := range raftproto.ToEntries(m.Entries) {
 		e, d, err := EntryOf(re)
 		if err != nil {
 			return err
@@ -244,8 +248,8 @@ func (n *rnode) storageAppend(m pb.Message) error {
 		}
 		n.last = t
 	}
-	if m.Term > 0 && (m.Term != n.hard.Term || m.Vote != n.hard.Vote) {
-		n.hard = pb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
+	if m.GetTerm() > 0 && (m.GetTerm() != n.hard.Term || m.GetVote() != n.hard.Vote) {
+		n.hard = journal.HardState{Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()}
 		t, err := n.l.SaveHardState(n.hard)
 		if err != nil {
 			return err
@@ -258,9 +262,9 @@ func (n *rnode) storageAppend(m pb.Message) error {
 	return nil
 }
 
-func (n *rnode) apply(m pb.Message) error {
+func (n *rnode) apply(m *pb.Message) error {
 	hw := n.l.HighWatermark()
-	for _, re := range m.Entries {
+	for _, re := range raftproto.ToEntries(m.Entries) {
 		e, d, err := EntryOf(re)
 		if err != nil {
 			return err
@@ -280,25 +284,25 @@ func (n *rnode) apply(m pb.Message) error {
 		n.c.commit(n, e, d, b)
 	}
 	if k := len(m.Entries); k > 0 {
-		n.l.CommitEntries(m.Entries[k-1].Index, hw)
+		n.l.CommitEntries(m.Entries[k-1].GetIndex(), hw)
 	}
 	return n.respond(m.Responses)
 }
 
-func (n *rnode) applyConf(e pb.Entry) error {
+func (n *rnode) applyConf(e raftdata.Entry) error {
 	var change pb.ConfChangeI
 	var err error
-	if e.Type == pb.EntryConfChange {
+	if e.Type == raftdata.EntryConfChange {
 		var v1 pb.ConfChange
-		err, change = v1.Unmarshal(e.Data), v1
+		err, change = proto.Unmarshal(e.Data, &v1), &v1
 	} else {
 		var v2 pb.ConfChangeV2
-		err, change = v2.Unmarshal(e.Data), v2
+		err, change = proto.Unmarshal(e.Data, &v2), &v2
 	}
 	if err != nil {
 		return err
 	}
-	_, err = n.l.SaveConf(e.Index, *n.rn.ApplyConfChange(change))
+	_, err = n.l.SaveConf(e.Index, raftproto.ToConfState(n.rn.ApplyConfChange(change)))
 	return err
 }
 
@@ -324,9 +328,9 @@ func (n *rnode) batchAt(d Descriptor, term uint64) (batch.Batch, error) {
 }
 
 // send puts a message on its way; one whose payload is not there is lost.
-func (n *rnode) send(m pb.Message) {
+func (n *rnode) send(m *pb.Message) {
 	w := rmessage{Message: m}
-	for _, re := range m.Entries {
+	for _, re := range raftproto.ToEntries(m.Entries) {
 		e, d, err := EntryOf(re)
 		if err != nil {
 			panic(err)
@@ -339,14 +343,14 @@ func (n *rnode) send(m pb.Message) {
 		}
 		w.batches = append(w.batches, b)
 	}
-	if m.Type == pb.MsgSnap {
+	if m.GetType() == pb.MsgSnap {
 		x, err := n.l.Export()
 		if err != nil {
-			n.rn.ReportSnapshot(m.To, raft.SnapshotFailure)
+			n.rn.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
 			return
 		}
 		w.files = x
-		w.Snapshot = &x.Snapshot
+		w.Snapshot = raftproto.FromSnapshot(x.Snapshot)
 	}
 	n.c.net = append(n.c.net, w)
 }
@@ -355,7 +359,7 @@ func (n *rnode) send(m pb.Message) {
 func (n *rnode) receive(w rmessage) error {
 	for i, b := range w.batches {
 		if b != nil {
-			n.arrived[entryID{w.Entries[i].Index, w.Entries[i].Term}] = b.Clone()
+			n.arrived[entryID{w.Entries[i].GetIndex(), w.Entries[i].GetTerm()}] = b.Clone()
 		}
 	}
 	if err := n.rn.Step(w.Message); err != nil && !errors.Is(err, raft.ErrProposalDropped) &&
@@ -418,16 +422,15 @@ func (n *rnode) more(x *transfer) (done bool, err error) {
 // propose gives a batch to raft, if the node leads.
 func (n *rnode) propose(b batch.Batch) error {
 	st := n.rn.BasicStatus()
-	if st.RaftState != raft.StateLeader || st.Term > math.MaxInt32 {
+	if st.RaftState != raft.StateLeader || st.GetTerm() > math.MaxInt32 {
 		return nil
 	}
-	a, err := n.l.Reserve(st.Term, b, AppendOptions{})
+	a, err := n.l.Reserve(st.GetTerm(), b, AppendOptions{})
 	if err != nil || a.Duplicate {
 		return n.unlessRefused(err)
 	}
 	n.proposed[a.BaseOffset] = b
-	err = n.rn.Step(pb.Message{Type: pb.MsgProp, From: n.id,
-		Entries: []pb.Entry{{Data: DescribeBatch(b).Append(nil)}}})
+	err = n.rn.Propose(DescribeBatch(b).Append(nil))
 	if errors.Is(err, raft.ErrProposalDropped) {
 		n.l.Unreserve(a.BaseOffset)
 		delete(n.proposed, a.BaseOffset)

@@ -202,7 +202,7 @@ func (c *rcluster) soloTrim(n *rnode) error {
 
 // up starts a node, after as many crashes within its start as there are.
 func (c *rcluster) up(n *rnode) {
-	conf := pb.ConfState{Voters: []uint64{1}}
+	conf := journal.ConfState{Voters: []uint64{1}}
 	if n.id != 1 {
 		conf.Learners = []uint64{n.id}
 	}
@@ -245,7 +245,7 @@ func (c *rcluster) leader() *rnode {
 		if n.rn == nil || n.rn.BasicStatus().RaftState != raft.StateLeader {
 			continue
 		}
-		if best == nil || n.rn.BasicStatus().Term > best.rn.BasicStatus().Term {
+		if best == nil || n.rn.BasicStatus().GetTerm() > best.rn.BasicStatus().GetTerm() {
 			best = n
 		}
 	}
@@ -255,19 +255,19 @@ func (c *rcluster) leader() *rnode {
 // changeConf takes the next step to three voters.
 func (c *rcluster) changeConf(n *rnode, v2 bool) error {
 	conf := n.rn.Status().Config
-	change := pb.ConfChange{Type: pb.ConfChangeAddLearnerNode}
+	change := &pb.ConfChange{Type: pb.ConfChangeAddLearnerNode.Enum()}
 	for _, id := range []uint64{2, 3} {
 		_, voter := conf.Voters.IDs()[id]
 		_, learner := conf.Learners[id]
 		if voter {
 			continue
 		}
-		if change.NodeID = id; learner {
-			change.Type = pb.ConfChangeAddNode
+		if change.NodeId = new(id); learner {
+			change.Type = pb.ConfChangeAddNode.Enum()
 		}
 		break
 	}
-	if change.NodeID == 0 {
+	if change.GetNodeId() == 0 {
 		return nil
 	}
 	var err error
@@ -302,13 +302,13 @@ func (c *rcluster) deliver(i int, keep bool) {
 	if !keep {
 		c.net = slices.Delete(c.net, i, i+1)
 	}
-	n := c.nodes[w.To-1]
+	n := c.nodes[w.GetTo()-1]
 	switch {
-	case w.Type == pb.MsgSnap && keep:
-	case w.Type == pb.MsgSnap:
+	case w.GetType() == pb.MsgSnap && keep:
+	case w.GetType() == pb.MsgSnap:
 		c.transfers = append(c.transfers, &transfer{rmessage: w})
 	case n.rn != nil:
-		n.do("receive "+w.Type.String(), func() error { return n.receive(w) })
+		n.do("receive "+w.GetType().String(), func() error { return n.receive(w) })
 	}
 }
 
@@ -316,7 +316,7 @@ func (c *rcluster) deliver(i int, keep bool) {
 func (c *rcluster) ship() {
 	i := c.rng.IntN(len(c.transfers))
 	x := c.transfers[i]
-	n, from := c.nodes[x.To-1], c.nodes[x.From-1]
+	n, from := c.nodes[x.GetTo()-1], c.nodes[x.GetFrom()-1]
 	done, ok := false, n.rn != nil && (x.stage == nil || x.stage.l == n.l) && (x.stage != nil || !n.l.staging.Load())
 	if ok {
 		alive := n.do("ship", func() (err error) {
@@ -343,7 +343,7 @@ func (c *rcluster) ship() {
 			status = raft.SnapshotFailure
 		}
 		from.do("report", func() error {
-			from.rn.ReportSnapshot(x.To, status)
+			from.rn.ReportSnapshot(x.GetTo(), status)
 			return from.flush()
 		})
 	}
@@ -410,8 +410,8 @@ func (c *rcluster) lose(w rmessage) {
 		return
 	}
 	w.files.Close()
-	if n := c.nodes[w.From-1]; n.rn != nil && n.rn.BasicStatus().RaftState == raft.StateLeader {
-		n.rn.ReportSnapshot(w.To, raft.SnapshotFailure)
+	if n := c.nodes[w.GetFrom()-1]; n.rn != nil && n.rn.BasicStatus().RaftState == raft.StateLeader {
+		n.rn.ReportSnapshot(w.GetTo(), raft.SnapshotFailure)
 	}
 }
 
@@ -587,7 +587,7 @@ func (c *rcluster) run() {
 	n := c.nodes[0]
 	c.up(n)
 	end := n.l.EndOffset()
-	if st := n.rn.BasicStatus(); st.Commit != n.l.raft.last.Load() || n.l.HighWatermark() != end {
+	if st := n.rn.BasicStatus(); st.GetCommit() != n.l.raft.last.Load() || n.l.HighWatermark() != end {
 		c.t.Fatalf("a solo log is not all committed: %+v, last %d, high watermark %d of %d", st, n.l.raft.last.Load(),
 			n.l.HighWatermark(), end)
 	}

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/journal"
@@ -54,7 +52,7 @@ type raftState struct {
 // the group's configuration before the log's first entry; a log that has a configuration keeps its
 // own. A log that was written in its solo form goes on: everything in it is committed. Appends that run
 // beside it are written and committed, or get ErrReplicated.
-func (l *Log) StartReplica(conf pb.ConfState) error {
+func (l *Log) StartReplica(conf journal.ConfState) error {
 	if err := l.store.syncNewDirs([]*Log{l}); err != nil {
 		return err
 	}
@@ -87,7 +85,7 @@ func (l *Log) Replicated() bool {
 // ReplicaStart is a log and what StartReplica needs to know of it.
 type ReplicaStart struct {
 	Log  *Log
-	Conf pb.ConfState
+	Conf journal.ConfState
 }
 
 // StartReplicas does what StartReplica does for logs that have no configuration yet, with one sync and one
@@ -132,7 +130,7 @@ func (s *Store) StartReplicas(starts []ReplicaStart) error {
 
 // firstRecordsLocked are what the journal must hold before the log is written in its replicated form; none when it
 // has a configuration already. The caller holds dirMu and mu.
-func (l *Log) firstRecordsLocked(conf pb.ConfState) ([]journal.Record, error) {
+func (l *Log) firstRecordsLocked(conf journal.ConfState) ([]journal.Record, error) {
 	if l.mu.shut != nil || l.raft.on.Load() {
 		return nil, l.mu.shut
 	}
@@ -143,19 +141,19 @@ func (l *Log) firstRecordsLocked(conf pb.ConfState) ([]journal.Record, error) {
 	if replicated(g.Conf.State) {
 		return nil, nil
 	}
-	if !replicated(confFromRaft(conf)) {
+	if !replicated(conf) {
 		return nil, errors.New("no configuration is known")
 	}
 	return []journal.Record{
 		{Group: l.id, Body: journal.HardState{Term: max(g.HardState.Term, g.LastTerm()),
 			Vote: g.HardState.Vote, Commit: l.mu.lastIndex}},
-		{Group: l.id, Body: journal.Conf{Index: l.mu.lastIndex, State: confFromRaft(conf)}},
+		{Group: l.id, Body: journal.Conf{Index: l.mu.lastIndex, State: conf}},
 	}, nil
 }
 
 // startReplicaLocked is StartReplica behind the flush; moved: it has synced what came in between. The
 // caller holds dirMu and mu.
-func (l *Log) startReplicaLocked(conf pb.ConfState) (moved bool, err error) {
+func (l *Log) startReplicaLocked(conf journal.ConfState) (moved bool, err error) {
 	m := &l.mu
 	switch {
 	case m.shut != nil:
@@ -305,11 +303,11 @@ func (l *Log) record(body journal.Body) (Ticket, error) {
 
 // SaveHardState writes raft's hard state. It is durable when the ticket is: no message that rests on
 // it may leave before that.
-func (l *Log) SaveHardState(hs pb.HardState) (Ticket, error) {
+func (l *Log) SaveHardState(hs journal.HardState) (Ticket, error) {
 	if hs.Term > math.MaxInt32 {
 		return 0, fmt.Errorf("hard state of %s: term %d does not fit a leader epoch", l.tp, hs.Term)
 	}
-	t, err := l.record(journal.HardState{Term: hs.Term, Vote: hs.Vote, Commit: hs.Commit})
+	t, err := l.record(hs)
 	if err != nil {
 		return 0, fmt.Errorf("hard state of %s: %w", l.tp, err)
 	}
@@ -320,8 +318,8 @@ func (l *Log) SaveHardState(hs pb.HardState) (Ticket, error) {
 // SaveConf writes the configuration that is in force after the entry at index was applied. No message
 // waits for it, as after a crash the change is applied again. But until the ticket is durable a crash brings
 // back the configuration before it, whose members are needed then.
-func (l *Log) SaveConf(index uint64, conf pb.ConfState) (Ticket, error) {
-	t, err := l.record(journal.Conf{Index: index, State: confFromRaft(conf)})
+func (l *Log) SaveConf(index uint64, conf journal.ConfState) (Ticket, error) {
+	t, err := l.record(journal.Conf{Index: index, State: conf})
 	if err != nil {
 		return 0, fmt.Errorf("configuration of %s: %w", l.tp, err)
 	}

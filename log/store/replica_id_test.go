@@ -7,9 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -25,7 +24,7 @@ func TestReplicaID(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.StartReplicas([]ReplicaStart{{l, pb.ConfState{Voters: []uint64{7, 8, 9}}}}); err != nil {
+	if err := s.StartReplicas([]ReplicaStart{{l, journal.ConfState{Voters: []uint64{7, 8, 9}}}}); err != nil {
 		t.Fatal(err)
 	}
 	fsys = fsys.Crash(vfs.PowerCrash)
@@ -68,7 +67,7 @@ func TestReplicaIDBeforeItsStart(t *testing.T) {
 		if err != nil || id != 0 && id != 7 {
 			t.Errorf("seed %d: %d, %v", seed, id, err)
 		}
-		if err := errors.Join(l.SetReplica(8), l.StartReplica(pb.ConfState{Voters: []uint64{8, 9}})); err != nil {
+		if err := errors.Join(l.SetReplica(8), l.StartReplica(journal.ConfState{Voters: []uint64{8, 9}})); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 		closeStore(t, s)
@@ -106,7 +105,7 @@ func TestReplicasStartTogether(t *testing.T) {
 		if err := errors.Join(err, l.SetReplica(7)); err != nil {
 			t.Fatal(err)
 		}
-		starts = append(starts, ReplicaStart{l, pb.ConfState{Voters: []uint64{7, 8}}})
+		starts = append(starts, ReplicaStart{l, journal.ConfState{Voters: []uint64{7, 8}}})
 	}
 	if err := s.StartReplicas(starts); err != nil {
 		t.Fatal(err)

@@ -10,14 +10,13 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -186,7 +185,7 @@ func (r *rulesRun) open() error {
 	if err != nil {
 		return err
 	}
-	return r.l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}})
+	return r.l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}})
 }
 
 // kill ends the process with a crash of either kind, and what is left of it.
@@ -373,7 +372,7 @@ func (r *rulesRun) commit() {
 		r.l.CommitEntries(last.e.Index, last.next)
 		for i := r.committed - 1; i >= 0; i-- {
 			if k := r.log[i].e.Kind; k == EntryConf || k == EntryConfV2 {
-				_, err := r.l.SaveConf(r.log[i].e.Index, pb.ConfState{Voters: []uint64{1, 2, r.log[i].e.Index}})
+				_, err := r.l.SaveConf(r.log[i].e.Index, journal.ConfState{Voters: []uint64{1, 2, r.log[i].e.Index}})
 				return err
 			}
 		}
@@ -417,7 +416,7 @@ func (r *rulesRun) check() {
 }
 
 // same finds the entry in the tree, behind parent, and compares all of it.
-func (r *rulesRun) same(parent *entryNode, e pb.Entry) *entryNode {
+func (r *rulesRun) same(parent *entryNode, e raftdata.Entry) *entryNode {
 	n := r.tree.nodes[entryID{e.Index, e.Term}]
 	if n == nil || n.parent != parent {
 		brokenf("entry %d of term %d does not follow entry %d in any leader's log", e.Index, e.Term, parent.index())

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"math"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -37,7 +37,7 @@ func (l *Log) Seed(seed Seed) error {
 	if l.Seeded(seed) {
 		return nil
 	}
-	var conf pb.ConfState
+	var conf journal.ConfState
 	for id := range seed.Voters {
 		conf.Voters = append(conf.Voters, id+1)
 	}
@@ -64,7 +64,7 @@ func (l *Log) Seeded(seed Seed) bool {
 	return l.Offline() == nil && l.store.RaftTerm(l.id) >= seed.Term && l.Replicated() == (seed.Voters > 1)
 }
 
-func (l *Log) installSeed(seed *Seed, conf pb.ConfState) (err error) {
+func (l *Log) installSeed(seed *Seed, conf journal.ConfState) (err error) {
 	from := seed.Manifest
 	m := &Manifest{Index: 1, Term: seed.Term, LogStart: from.End, Next: from.End}
 	if from.State != bucket.Off {
@@ -96,7 +96,7 @@ func (l *Log) installSeed(seed *Seed, conf pb.ConfState) (err error) {
 	if err := staging.Finish(); err != nil {
 		return err
 	}
-	_, err = l.InstallSnapshot(pb.Snapshot{Metadata: pb.SnapshotMetadata{Index: m.Index, Term: m.Term, ConfState: conf}}, staging)
+	_, err = l.InstallSnapshot(raftdata.Snapshot{Metadata: raftdata.SnapshotMetadata{Index: m.Index, Term: m.Term, ConfState: conf}}, staging)
 	return err
 }
 

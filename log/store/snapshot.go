@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/internal/segments"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -200,7 +200,7 @@ func (m *Manifest) check() error {
 type Export struct {
 	// Snapshot is what the MsgSnap to the follower must carry in the place of the one raft made, which
 	// may be older. The leader's raft is content with any index from the one it asked for on.
-	Snapshot pb.Snapshot
+	Snapshot raftdata.Snapshot
 	Manifest Manifest
 
 	l     *Log

@@ -7,11 +7,10 @@ import (
 	"io/fs"
 	"path"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -30,7 +29,7 @@ import (
 // It is called when raft hands the snapshot to its append thread (MsgStorageAppend.Snapshot), never
 // before Step(MsgSnap): raft takes a log that has the entry already for one that needs no snapshot.
 // Everything is durable when it returns, its ticket included.
-func (l *Log) InstallSnapshot(snap pb.Snapshot, s *Staging) (Ticket, error) {
+func (l *Log) InstallSnapshot(snap raftdata.Snapshot, s *Staging) (Ticket, error) {
 	meta := snap.Metadata
 	if s.l != l || s.used || len(s.segs) != len(s.m.Segments)+1 || meta.Index != s.m.Index ||
 		meta.Term != s.m.Term {
@@ -63,7 +62,7 @@ func (l *Log) InstallSnapshot(snap pb.Snapshot, s *Staging) (Ticket, error) {
 
 // installLocked makes the journal and the memory those of the snapshot, and gives the old segments. The
 // caller holds dirMu.
-func (l *Log) installLocked(meta pb.SnapshotMetadata, s *Staging) (Ticket, []*segment.Segment, error) {
+func (l *Log) installLocked(meta raftdata.SnapshotMetadata, s *Staging) (Ticket, []*segment.Segment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -92,7 +91,7 @@ func (l *Log) installLocked(meta pb.SnapshotMetadata, s *Staging) (Ticket, []*se
 
 // snapshotRecords is what the journal must hold before the first file moves. Swaps that are still open
 // are finished: one whose end could not be written must not touch the files that come.
-func (l *Log) snapshotRecords(meta pb.SnapshotMetadata, s *Staging, old []*segment.Segment) []journal.Record {
+func (l *Log) snapshotRecords(meta raftdata.SnapshotMetadata, s *Staging, old []*segment.Segment) []journal.Record {
 	g, ok := l.store.journal.Group(l.id)
 	if !ok {
 		g = &journal.GroupState{}
@@ -110,7 +109,7 @@ func (l *Log) snapshotRecords(meta pb.SnapshotMetadata, s *Staging, old []*segme
 		bodies = append(bodies, journal.SwapDone{ID: open.ID})
 	}
 	bodies = append(bodies, intent, journal.Snap{Index: meta.Index, Term: meta.Term, NextOffset: s.m.Next,
-		LogStart: s.m.LogStart, Conf: confFromRaft(meta.ConfState), Remote: s.m.Remote, LocalStart: s.m.localStart()}, s.mark())
+		LogStart: s.m.LogStart, Conf: meta.ConfState, Remote: s.m.Remote, LocalStart: s.m.localStart()}, s.mark())
 	recs := make([]journal.Record, len(bodies))
 	for i, b := range bodies {
 		recs[i] = journal.Record{Group: l.id, Body: b}

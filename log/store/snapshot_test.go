@@ -11,12 +11,12 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -426,7 +426,7 @@ func TestExportPins(t *testing.T) {
 	if err := l.retain(s.nowMs()); err != nil || l.Segments() >= n {
 		t.Fatalf("%d segments of %d are left, %v", l.Segments(), n, err)
 	}
-	if _, err := l.SaveConf(index, pb.ConfState{Voters: []uint64{1, 2, 3}}); err != nil {
+	if _, err := l.SaveConf(index, journal.ConfState{Voters: []uint64{1, 2, 3}}); err != nil {
 		t.Fatal(err)
 	}
 	appendEntries(t, l, []Entry{{Index: index + 1, Term: 5, Kind: EntryConfV2}})

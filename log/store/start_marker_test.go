@@ -3,10 +3,9 @@ package store
 import (
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -55,7 +54,7 @@ func TestReplicaKeepsStartMarker(t *testing.T) {
 	r := newWALRig(t, 1)
 	noError(t, r.RaiseFormat(feature.Level6))
 	l := must(r.OpenLog(testID(1), testTP(1), Config{}))
-	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+	noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 2))
 	l.raiseStart(1)
 	closeStore(t, r.Store)

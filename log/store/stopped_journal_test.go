@@ -5,9 +5,8 @@ import (
 	"syscall"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -21,15 +20,15 @@ func TestStoppedJournalFailsDirectory(t *testing.T) {
 	s := openStore(t, o)
 	defer func() { _ = s.Close() }()
 	l := must(s.OpenLog(testID(1), testTP(1), Config{Strict: true}))
-	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+	noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	s.Step()
 
 	fsys.Add(vfs.Rule{Op: vfs.OpWrite, Times: -1, Err: syscall.EIO})
-	if _, err := l.SaveHardState(pb.HardState{Term: 1}); err == nil || s.Err() != nil {
+	if _, err := l.SaveHardState(journal.HardState{Term: 1}); err == nil || s.Err() != nil {
 		t.Fatalf("a write that was undone returned %v, and the directory failed with %v", err, s.Err())
 	}
 	fsys.Add(vfs.Rule{Op: vfs.OpTruncate, Times: -1, Err: syscall.EIO})
-	if _, err := l.SaveHardState(pb.HardState{Term: 1}); err == nil || !errors.Is(s.Err(), syscall.EIO) {
+	if _, err := l.SaveHardState(journal.HardState{Term: 1}); err == nil || !errors.Is(s.Err(), syscall.EIO) {
 		t.Fatalf("a write that was not undone returned %v, and the directory failed with %v", err, s.Err())
 	}
 	if s.Step(); len(failures) != 1 || l.Offline() == nil {

@@ -10,13 +10,12 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -79,7 +78,7 @@ func (r *tierRig) start() {
 		r.term = uint64(r.l.Term())
 		return
 	}
-	noError(r.t, r.l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+	noError(r.t, r.l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	r.term++
 	appendEntries(r.t, r.l, []Entry{{Index: r.l.mu.lastIndex + 1, Term: r.term, Kind: EntryNoop}})
 }

@@ -8,10 +8,9 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/internal/commit"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -94,7 +93,7 @@ func TestKillKeepsUnsyncedAcknowledgements(t *testing.T) {
 func TestEarlyAcknowledgementIsNotBuffered(t *testing.T) {
 	r := newWALRig(t, 1)
 	l := must(r.OpenLog(testID(1), testTP(1), Config{}))
-	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+	noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 0))
 	for i, early := range []bool{false, true, false} {
 		b := values(1, "a")

@@ -11,12 +11,11 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 	"github.com/sluicelog/sluice/log/internal/wal"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -257,7 +256,7 @@ func TestWALDirGivenUp(t *testing.T) {
 		r.start()
 		noError(t, r.RaiseFormat(feature.Level6))
 		follower := must(r.OpenLog(testID(2), testTP(2), Config{}))
-		noError(t, follower.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+		noError(t, follower.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 		noError(t, vfs.WriteFileAtomic(r.fs, follower.dir+"/"+replicaFile, nil))
 		r.write(r.strict(1), "a")
 		r.kill()

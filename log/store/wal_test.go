@@ -11,14 +11,13 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/internal/wal"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -100,7 +99,7 @@ func TestWALRoundIsOneWriteAndOneSync(t *testing.T) {
 		r.strict(n)
 	}
 	follower := must(r.OpenLog(testID(200), testTP(200), Config{}))
-	noError(t, follower.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+	noError(t, follower.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	appendEntries(t, follower, entriesFrom(follower, 1, 1, 0, 1))
 	for n := range byte(100) {
 		appendTo(t, r.strict(n), values(1, "term 1"))
@@ -235,7 +234,7 @@ func TestWALDoesNotUndoSnapshot(t *testing.T) {
 	defer x.Close()
 	r := newWALRig(t, 1)
 	l := must(r.OpenLog(testID(1), testTP(1), Config{}))
-	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+	noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 5))
 	noError(t, l.Flush())
 	must(l.InstallSnapshot(x.Snapshot, must(take(l, x, nil))))

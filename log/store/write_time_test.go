@@ -6,12 +6,11 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -187,7 +186,7 @@ func TestSnapshotKeepsWriteTimes(t *testing.T) {
 		o.Dir, o.Manual = t.TempDir(), true
 		rebuilt := openStore(t, o)
 		l := must(rebuilt.OpenLog(testID(1), testTP(1), Config{RetentionAge: oneDay}))
-		noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+		noError(t, l.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 		must(l.InstallSnapshot(x.Snapshot, must(take(l, x, nil))))
 		if due, _ := l.startDue(rebuilt.nowMs()); due != wantDue {
 			t.Errorf("level %d: retention would start the log at %d, want %d", level, due, wantDue)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -55,7 +54,7 @@ func TestOffsetZeroAfterLeaderChange(t *testing.T) {
 			ok(t, errors.Join(err, r.log.DeleteRecords(a.End)))
 			r.log.Commit(a.End)
 			fetch(kerr.OffsetOutOfRange)
-			ok(t, errors.Join(r.log.StartReplica(pb.ConfState{Voters: []uint64{1}}), r.log.StopReplica()))
+			ok(t, errors.Join(r.log.StartReplica(journal.ConfState{Voters: []uint64{1}}), r.log.StopReplica()))
 			r.kill()
 			fetch(nil)
 		}

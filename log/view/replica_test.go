@@ -6,11 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -60,7 +59,7 @@ func (r *replica) open() {
 		ok(r.t, r.store.StartSolo(r.log))
 		r.log.Commit(r.log.EndOffset())
 	} else {
-		ok(r.t, r.log.StartReplica(pb.ConfState{Voters: []uint64{1, 2, 3}}))
+		ok(r.t, r.log.StartReplica(journal.ConfState{Voters: []uint64{1, 2, 3}}))
 	}
 	r.set = NewSet(Options{FS: r.fs, Dir: "/data", Clock: r.clk, Logger: logger})
 	r.set.share = 1

@@ -1,8 +1,7 @@
 package engine
 
 import (
-	pb "go.etcd.io/raft/v3/raftpb"
-
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -137,10 +136,10 @@ func (l lane) takeTurn(w *window) {
 }
 
 // acknowledgeBacklog frees the window of what a follower has synced, or has rejected. The caller holds mu.
-func (r *replicated) acknowledgeBacklog(m *pb.Message) {
+func (r *replicated) acknowledgeBacklog(m *raftdata.Message) {
 	b := r.followers.get(m.From).backlog
 	switch {
-	case b == nil || m.Type != pb.MsgAppResp:
+	case b == nil || m.Type != raftdata.MsgAppResp:
 	case m.Reject:
 		b.window.release(b.lane, everything)
 	default:

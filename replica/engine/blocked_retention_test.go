@@ -8,9 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -115,7 +114,7 @@ func TestLeaderThatCannotCommitProposesALogStartOnce(t *testing.T) {
 		f.same(1, 2, 3)
 		before, _ := p.log.RaftStorage().LastIndex()
 
-		f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool { return m.Type == pb.MsgApp })
+		f.intercept(func(_ kafkaproto.NodeID, m *raftdata.Message) bool { return m.Type == raftdata.MsgApp })
 		time.Sleep(16 * time.Minute) // three retention checks
 
 		deleted := make(chan error, 1)
@@ -128,7 +127,7 @@ func TestLeaderThatCannotCommitProposesALogStartOnce(t *testing.T) {
 			t.Errorf("the log has %d new entries and starts at %d, want one that is not committed", after-before, p.LogStart())
 		}
 
-		f.intercept(func(kafkaproto.NodeID, *pb.Message) bool { return false })
+		f.intercept(func(kafkaproto.NodeID, *raftdata.Message) bool { return false })
 		if err := <-deleted; err != nil || p.LogStart() != 1 {
 			t.Errorf("after the commit, DeleteRecords returns %v and the log starts at %d", err, p.LogStart())
 		}

@@ -3,9 +3,8 @@ package engine
 import (
 	"slices"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/group"
 )
 
@@ -31,9 +30,9 @@ type evidence struct {
 }
 
 // noteResponse records that a follower is running. The caller holds mu.
-func (r *replicated) noteResponse(m *pb.Message) {
+func (r *replicated) noteResponse(m *raftdata.Message) {
 	ev := r.followers.get(m.From).evidence
-	if ev != nil && (m.Type == pb.MsgHeartbeatResp || m.Type == pb.MsgAppResp && !m.Reject) {
+	if ev != nil && (m.Type == raftdata.MsgHeartbeatResp || m.Type == raftdata.MsgAppResp && !m.Reject) {
 		ev.responded = true
 	}
 }

@@ -5,9 +5,8 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -48,7 +47,7 @@ func TestLostSnapshotMessageIsRepeated(t *testing.T) {
 		lost := make(chan transport.Message, 1)
 		dropped := false
 		f.dropWhen(func(_ kafkaproto.NodeID, m *transport.Message) bool {
-			if m.Raft.Type != pb.MsgSnap || dropped {
+			if m.Raft.Type != raftdata.MsgSnap || dropped {
 				return false
 			}
 			dropped = true

@@ -66,7 +66,7 @@ func (r *replicated) ask(after *after) {
 		}
 		if !asked {
 			asked = true
-			r.askedID++ // never used again: raft would take an old answer for the new one
+			r.askedID++
 			r.g.ReadIndex(binary.BigEndian.AppendUint64(nil, r.askedID))
 		}
 		q.id = r.askedID

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/internal/leadership"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -26,7 +26,7 @@ import (
 func (r *replicated) giveUp(cause error, after *after) {
 	if role := r.g.Role(); role.Leading {
 		if d := leadership.Decide(r.facts(nil)); d.Reason == leadership.Offline {
-			order := pb.Message{Type: pb.MsgTimeoutNow, From: r.self, To: d.Successor, Term: role.Term}
+			order := raftdata.Message{Type: raftdata.MsgTimeoutNow, From: r.self, To: d.Successor, Term: role.Term}
 			r.send(d.Successor, &transport.Message{Group: r.p.id, Raft: order})
 			r.report(d)
 		}

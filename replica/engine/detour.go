@@ -1,9 +1,8 @@
 package engine
 
 import (
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -115,8 +114,8 @@ func (r *replicated) divert(to uint64, m *transport.Message) bool {
 
 // isIdleHeartbeat reports whether a message is a heartbeat that tells a quiescent follower nothing, while its appends are
 // on the detour. It could not repair their loss either: tickDetours does that. The caller holds mu.
-func (r *replicated) isIdleHeartbeat(to uint64, m *pb.Message) bool {
-	if m.Type != pb.MsgHeartbeat || len(m.Context) > 0 || !r.quiescence.isIdle() {
+func (r *replicated) isIdleHeartbeat(to uint64, m *raftdata.Message) bool {
+	if m.Type != raftdata.MsgHeartbeat || len(m.Context) > 0 || !r.quiescence.isIdle() {
 		return false
 	}
 

@@ -6,10 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/iolock"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -82,8 +81,8 @@ func (e *Engine) isStalled(n kafkaproto.NodeID) bool {
 // delaysElection reports whether a message keeps its receiver waiting for the sender. A broker whose disk is stalled
 // still sends these: its leaders would end every campaign against them, and its notices would prolong elections and
 // leadership transfers.
-func delaysElection(m *pb.Message) bool {
-	return m.Type == pb.MsgApp || m.Type == pb.MsgHeartbeat || group.IsNotice(m)
+func delaysElection(m *raftdata.Message) bool {
+	return m.Type == raftdata.MsgApp || m.Type == raftdata.MsgHeartbeat || group.IsNotice(m)
 }
 
 // Stalled reports whether this replica cannot follow a leader because of its disk.
@@ -134,13 +133,13 @@ func (r *replicated) sendWhileBlocked(missed int) {
 	}
 
 	blocked := time.Duration(missed) * tickEvery
-	m := pb.Message{From: r.self, Term: uint64(lead.Epoch)}
+	m := raftdata.Message{From: r.self, Term: uint64(lead.Epoch)}
 	switch {
 	case blocked <= syncsPerWrite*time.Duration(r.e.disk.syncTime.Load()):
-		m.Type = pb.MsgHeartbeat
+		m.Type = raftdata.MsgHeartbeat
 	case r.e.store.Stalled() != "" && blocked > hungAfter(r.e.store):
 		// Raft ignores a rejection on a follower, but it ends quiescence.
-		m.Type = pb.MsgAppResp
+		m.Type = raftdata.MsgAppResp
 		m.Reject = true
 	default: // An overloaded CPU also makes groups miss ticks.
 		return

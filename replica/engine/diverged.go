@@ -3,13 +3,13 @@ package engine
 import (
 	"fmt"
 
-	pb "go.etcd.io/raft/v3/raftpb"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // stopIfDiverged stops the replica if a leader's log contradicts one of its committed entries, which proves that the
 // leader has lost acknowledged data. Raft would report the entries as matching and never repair them. The caller holds mu.
-func (r *replicated) stopIfDiverged(m *pb.Message, after *after) bool {
-	if m.Type != pb.MsgApp || m.To != r.self || m.Term < r.g.Role().Term {
+func (r *replicated) stopIfDiverged(m *raftdata.Message, after *after) bool {
+	if m.Type != raftdata.MsgApp || m.To != r.self || m.Term < r.g.Role().Term {
 		return false
 	}
 	// Logs that agree on an entry agree on all earlier ones, so only the last committed entry of the message counts.

@@ -3,9 +3,8 @@ package engine
 import (
 	"sync"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -25,13 +24,13 @@ type earlyVotes struct {
 }
 
 type earlyVote struct {
-	request pb.Message
+	request raftdata.Message
 	age     int // in ticks
 }
 
 // keepEarlyVote takes a message for a partition that is not open.
 func (e *Engine) keepEarlyVote(m *transport.Message) {
-	if m.Raft.Type != pb.MsgPreVote || m.Raft.Term != 1 {
+	if m.Raft.Type != raftdata.MsgPreVote || m.Raft.Term != 1 {
 		return
 	}
 
@@ -49,7 +48,7 @@ func (e *Engine) deliverEarlyVote(r *replicated) {
 	}
 }
 
-func (v *earlyVotes) put(id kafkaproto.PartitionID, m *pb.Message) {
+func (v *earlyVotes) put(id kafkaproto.PartitionID, m *raftdata.Message) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
@@ -57,11 +56,11 @@ func (v *earlyVotes) put(id kafkaproto.PartitionID, m *pb.Message) {
 		v.kept = make(map[kafkaproto.PartitionID]earlyVote)
 	}
 	if len(v.kept) < maxEarlyVotes { // The copy has no slice, which could alias the transport's buffer.
-		v.kept[id] = earlyVote{request: pb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index}}
+		v.kept[id] = earlyVote{request: raftdata.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index}}
 	}
 }
 
-func (v *earlyVotes) take(id kafkaproto.PartitionID) (pb.Message, bool) {
+func (v *earlyVotes) take(id kafkaproto.PartitionID) (raftdata.Message, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 

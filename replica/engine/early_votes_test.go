@@ -5,9 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -36,7 +35,7 @@ func TestFirstElectionEndsOnceMajorityHasOpened(t *testing.T) {
 func TestEarlyVotesAreBoundedAndExpire(t *testing.T) {
 	var e Engine
 	for i := range int32(2 * maxEarlyVotes) {
-		e.keepEarlyVote(&transport.Message{Group: kafkaproto.PartitionID{Partition: i}, Raft: pb.Message{Type: pb.MsgPreVote, Term: 1}})
+		e.keepEarlyVote(&transport.Message{Group: kafkaproto.PartitionID{Partition: i}, Raft: raftdata.Message{Type: raftdata.MsgPreVote, Term: 1}})
 	}
 	if len(e.early.kept) != maxEarlyVotes {
 		t.Errorf("%d requests are kept, want %d", len(e.early.kept), maxEarlyVotes)

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
 
@@ -19,8 +19,8 @@ func TestElectWaitsForAnInSyncReplicaToCatchUp(t *testing.T) {
 		onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 			f.same(1, 2, 3)
 			resumes := time.Now().Add(lag)
-			f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
-				return to == 3 && m.Type == pb.MsgApp && time.Now().Before(resumes)
+			f.intercept(func(to kafkaproto.NodeID, m *raftdata.Message) bool {
+				return to == 3 && m.Type == raftdata.MsgApp && time.Now().Before(resumes)
 			})
 			mustCommit(t, p, "missed")
 			time.Sleep(2 * tickEvery)
@@ -47,8 +47,8 @@ func TestElectSucceedsIfAnotherTransferCameFirst(t *testing.T) {
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 		f.same(1, 2, 3)
 		announced := time.Now().Add(3 * tickEvery)
-		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
-			return to == 1 && m.Type != pb.MsgVote && time.Now().Before(announced)
+		f.intercept(func(to kafkaproto.NodeID, m *raftdata.Message) bool {
+			return to == 1 && m.Type != raftdata.MsgVote && time.Now().Before(announced)
 		})
 
 		former := f.brokers[0].engine
@@ -107,8 +107,8 @@ func TestLargeElectionEndsBeforeItsForwarderGivesUp(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 
-		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
-			return m.Type == pb.MsgTimeoutNow || (to == 3 && m.Type == pb.MsgApp)
+		f.intercept(func(to kafkaproto.NodeID, m *raftdata.Message) bool {
+			return m.Type == raftdata.MsgTimeoutNow || (to == 3 && m.Type == raftdata.MsgApp)
 		})
 		mustCommit(t, p, "missed")
 		time.Sleep(2 * tickEvery)

@@ -6,9 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -128,7 +127,7 @@ func TestCampaignInTheRoundOfAVote(t *testing.T) {
 		requests := make(chan transport.Message, 1)
 		f.mu.Lock()
 		f.drops = func(to kafkaproto.NodeID, m *transport.Message) bool {
-			held := to == 3 && m.Raft.Type == pb.MsgVote && m.Raft.Term == uint64(first)+1
+			held := to == 3 && m.Raft.Type == raftdata.MsgVote && m.Raft.Term == uint64(first)+1
 			if held {
 				requests <- *m
 			}
@@ -168,7 +167,7 @@ func TestPreVoteInTheRoundOfANewLeader(t *testing.T) {
 		held := false
 		f.mu.Lock()
 		f.drops = func(to kafkaproto.NodeID, m *transport.Message) bool {
-			if held || to != 3 || m.Raft.Type != pb.MsgApp || m.Raft.Term != uint64(first)+1 {
+			if held || to != 3 || m.Raft.Type != raftdata.MsgApp || m.Raft.Term != uint64(first)+1 {
 				return false
 			}
 			held = true
@@ -187,7 +186,7 @@ func TestPreVoteInTheRoundOfANewLeader(t *testing.T) {
 		var campaigned atomic.Bool
 		f.mu.Lock()
 		f.drops = func(_ kafkaproto.NodeID, m *transport.Message) bool {
-			if m.Raft.Type == pb.MsgPreVote && m.Raft.From == firstAppend.Raft.To {
+			if m.Raft.Type == raftdata.MsgPreVote && m.Raft.From == firstAppend.Raft.To {
 				campaigned.Store(true)
 			}
 			return false
@@ -195,7 +194,7 @@ func TestPreVoteInTheRoundOfANewLeader(t *testing.T) {
 		f.mu.Unlock()
 
 		voter := f.at(3).rep.Load()
-		preVote := pb.Message{Type: pb.MsgPreVote, From: on(1)[0].ID, To: voter.self, Term: uint64(first) + 1}
+		preVote := raftdata.Message{Type: raftdata.MsgPreVote, From: on(1)[0].ID, To: voter.self, Term: uint64(first) + 1}
 		voter.put(firstAppend)
 		voter.put(transport.Message{Raft: preVote})
 		voter.run()

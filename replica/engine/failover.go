@@ -4,9 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/group"
 )
 
@@ -172,7 +171,7 @@ func (r *replicated) leadAlone() {
 	case !role.Leading && !r.g.Standing():
 		_ = r.g.Campaign() // repeated at the next tick
 	case role.Ready && peer != 0:
-		r.change(pb.ConfChangeSingle{Type: pb.ConfChangeAddLearnerNode, NodeID: peer})
+		r.change(raftdata.ConfChangeSingle{Type: raftdata.ConfChangeAddLearnerNode, NodeID: peer})
 	}
 	if peer != 0 {
 		r.quiescence.prolong()
@@ -192,7 +191,7 @@ func (r *replicated) restoreEligible(peer uint64, after *after) {
 	switch b := f.barrier; {
 	case r.changeAt > r.g.Commit() || len(r.p.log.RaftStorage().ConfEntries(r.g.ConfIndex())) > 0:
 	case b.version != f.Version || b.term != term || b.index != r.g.ConfIndex():
-		r.change(pb.ConfChangeSingle{Type: pb.ConfChangeUpdateNode, NodeID: r.self})
+		r.change(raftdata.ConfChangeSingle{Type: raftdata.ConfChangeUpdateNode, NodeID: r.self})
 		if r.changeAt > r.g.Tail() {
 			f.barrier = barrier{f.Version, term, r.changeAt}
 		}

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -196,7 +196,7 @@ func TestFailoverWhileReassignmentCopies(t *testing.T) {
 
 func TestFailoverFromStalledFollower(t *testing.T) {
 	onPair(t, func(t *testing.T, r *pairRig) {
-		r.dropWhen(func(_ kafkaproto.NodeID, m *transport.Message) bool { return m.Raft.Type == pb.MsgAppResp })
+		r.dropWhen(func(_ kafkaproto.NodeID, m *transport.Message) bool { return m.Raft.Type == raftdata.MsgAppResp })
 		_, fate := appendOne(t, r.at(1), "waits")
 		r.commit(10).Done(true)
 		if err := fateOf(fate); err != nil {

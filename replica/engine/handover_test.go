@@ -5,9 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/internal/leadership"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -26,8 +25,8 @@ func stopIntoElection(t *testing.T, f *fabric) *Engine {
 	f.allUp()
 	f.same(nodes...)
 
-	f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool {
-		return m.Type == pb.MsgAppResp || m.Type == pb.MsgVoteResp
+	f.intercept(func(_ kafkaproto.NodeID, m *raftdata.Message) bool {
+		return m.Type == raftdata.MsgAppResp || m.Type == raftdata.MsgVoteResp
 	})
 	if _, err := p.Append(oneRecord("last"), AppendOptions{NowMs: testNow, Acknowledged: true}); err != nil {
 		t.Fatal(err)
@@ -39,7 +38,7 @@ func stopIntoElection(t *testing.T, f *fabric) *Engine {
 	wantDeparture(t, e, departureCounts{left: 1, closed: 1})
 
 	// The leader would send this only after the successor's acknowledgement.
-	order := pb.Message{Type: pb.MsgTimeoutNow, From: 10, To: 20, Term: uint64(p.Leadership().Epoch)}
+	order := raftdata.Message{Type: raftdata.MsgTimeoutNow, From: 10, To: 20, Term: uint64(p.Leadership().Epoch)}
 	f.brokers[0].Send(2, transport.Message{Group: partitionID(1), Raft: order})
 	time.Sleep(tickEvery)
 	synctest.Wait()
@@ -72,14 +71,14 @@ func TestStopTransfersAgainAfterWinningTheElection(t *testing.T) {
 		e := stopIntoElection(t, f)
 		wantDeparture(t, e, departureCounts{left: 1, open: 1})
 
-		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
-			return to != 1 && (m.Type == pb.MsgPreVoteResp || m.Type == pb.MsgVoteResp)
+		f.intercept(func(to kafkaproto.NodeID, m *raftdata.Message) bool {
+			return to != 1 && (m.Type == raftdata.MsgPreVoteResp || m.Type == raftdata.MsgVoteResp)
 		})
 		f.leader(2, 3)
 		time.Sleep(2 * leadership.TurnTicks * tickEvery) // The first attempt's turn ends.
 		mustCommit(t, f.at(1), "elected")
 
-		f.intercept(func(kafkaproto.NodeID, *pb.Message) bool { return false })
+		f.intercept(func(kafkaproto.NodeID, *raftdata.Message) bool { return false })
 		wantDeparture(t, e, departureCounts{left: 1})
 
 		f.leader(1)
@@ -112,14 +111,14 @@ func TestStopAwaitsNoOfflineReplica(t *testing.T) {
 		e := stopIntoElection(t, f)
 		e.BrokerDown(3)
 
-		f.intercept(func(kafkaproto.NodeID, *pb.Message) bool { return true })
+		f.intercept(func(kafkaproto.NodeID, *raftdata.Message) bool { return true })
 		synctest.Wait()
 		f.at(1).Unfit(20)
 		wantDeparture(t, e, departureCounts{leaderless: 1})
 
 		// A replica that sends a message is online again.
-		f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool { return m.Type != pb.MsgHeartbeatResp })
-		f.brokers[1].Send(1, transport.Message{Group: partitionID(1), Raft: pb.Message{Type: pb.MsgHeartbeatResp, From: 20, To: 10}})
+		f.intercept(func(_ kafkaproto.NodeID, m *raftdata.Message) bool { return m.Type != raftdata.MsgHeartbeatResp })
+		f.brokers[1].Send(1, transport.Message{Group: partitionID(1), Raft: raftdata.Message{Type: raftdata.MsgHeartbeatResp, From: 20, To: 10}})
 		wantDeparture(t, e, departureCounts{left: 1, open: 1})
 	})
 }

@@ -5,9 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -18,7 +17,7 @@ func TestCommitGoesWithHeartbeat(t *testing.T) {
 		appends := 0
 		f.mu.Lock()
 		f.drops = func(_ kafkaproto.NodeID, m *transport.Message) bool {
-			if m.Raft.Type == pb.MsgApp {
+			if m.Raft.Type == raftdata.MsgApp {
 				appends++
 			}
 			return false

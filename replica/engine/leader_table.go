@@ -3,9 +3,8 @@ package engine
 import (
 	"slices"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -137,7 +136,7 @@ func (e *Engine) Campaign(id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoc
 // Who stands and lacks something cannot win. The replica that has it may have stood before, when the other did not know yet
 // that the leader is dead, and was not answered: it stands anew, and is spared its election timeout.
 func (r *replicated) hearVote(m *transport.Message) {
-	if m.Raft.Type != pb.MsgPreVote && m.Raft.Type != pb.MsgVote {
+	if m.Raft.Type != raftdata.MsgPreVote && m.Raft.Type != raftdata.MsgVote {
 		return
 	}
 	lead := r.lead.Load()
@@ -146,7 +145,7 @@ func (r *replicated) hearVote(m *transport.Message) {
 	case lead.Leader != noNode && r.e.isOver(r.p.id, lead.Leader, lead.Epoch):
 		_ = r.g.ForgetLeader()
 	case r.g.KnowsLeader(): // perhaps from an earlier message of this round
-	case lead.Leader == noNode && m.Raft.Type == pb.MsgPreVote && !r.g.Standing() && !r.g.Electing() && r.g.Ahead(&m.Raft):
+	case lead.Leader == noNode && m.Raft.Type == raftdata.MsgPreVote && !r.g.Standing() && !r.g.Electing() && r.g.Ahead(&m.Raft):
 		if r.election.prompts.allow(r.g.Role().Term) {
 			_ = r.g.Campaign() // refused when this replica is no voter
 		}

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 )
 
@@ -62,8 +61,8 @@ func (e *Engine) withholdLost(s *Spec, l *store.Log, self uint64) bool {
 // stopIfRolledBack stops the replica if a message proves that its state is older than what it has acknowledged. A leader
 // caps the commit index of a heartbeat at the last index that the follower has acknowledged in the leader's term. The
 // follower had synced both that entry and that term. The caller holds mu.
-func (r *replicated) stopIfRolledBack(m *pb.Message, after *after) bool {
-	if m.Type != pb.MsgHeartbeat || m.To != r.self || m.Commit == 0 {
+func (r *replicated) stopIfRolledBack(m *raftdata.Message, after *after) bool {
+	if m.Type != raftdata.MsgHeartbeat || m.To != r.self || m.Commit == 0 {
 		return false
 	}
 	term, last := r.g.Role().Term, r.g.Tail()
@@ -85,11 +84,11 @@ type managedPeers struct {
 
 // admit reports whether Raft may see a message. It also records the sender's broker: a replica that was down while the
 // leader got a new id can learn that id only from the log that this leader sends.
-func (g *managedPeers) admit(p *Partition, from kafkaproto.NodeID, m *pb.Message) bool {
+func (g *managedPeers) admit(p *Partition, from kafkaproto.NodeID, m *raftdata.Message) bool {
 	if _, known := g.located.LoadOrStore(m.From, true); !known {
 		p.Know([]Replica{{ID: m.From, Node: from}})
 	}
-	election := m.Type == pb.MsgPreVote || m.Type == pb.MsgPreVoteResp || m.Type == pb.MsgVote || m.Type == pb.MsgVoteResp
+	election := m.Type == raftdata.MsgPreVote || m.Type == raftdata.MsgPreVoteResp || m.Type == raftdata.MsgVote || m.Type == raftdata.MsgVoteResp
 	return !election || g.mayVoteWith == nil || g.mayVoteWith(from)
 }
 

@@ -4,9 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/group"
 )
 
@@ -41,7 +40,7 @@ func (r *replicated) noteEvents(in *inbox) {
 			news = true
 		case isWrite(m):
 			writes = true
-		case m.Type != pb.MsgHeartbeat && m.Type != pb.MsgHeartbeatResp:
+		case m.Type != raftdata.MsgHeartbeat && m.Type != raftdata.MsgHeartbeatResp:
 			news = true
 		}
 	}
@@ -58,11 +57,11 @@ func (r *replicated) noteEvents(in *inbox) {
 }
 
 // isWrite reports whether a message is a step of a write that succeeds and leaves the configuration as it is.
-func isWrite(m *pb.Message) bool {
-	if m.Type == pb.MsgAppResp {
+func isWrite(m *raftdata.Message) bool {
+	if m.Type == raftdata.MsgAppResp {
 		return !m.Reject
 	}
-	return m.Type == pb.MsgApp && !slices.ContainsFunc(m.Entries, func(e pb.Entry) bool { return e.Type != pb.EntryNormal })
+	return m.Type == raftdata.MsgApp && !slices.ContainsFunc(m.Entries, func(e raftdata.Entry) bool { return e.Type != raftdata.EntryNormal })
 }
 
 // writesNeedHeartbeats reports whether a write restarts the count of idle ticks. In a managed group it always does.
@@ -119,12 +118,12 @@ func (r *replicated) noteOutput(out *group.Output) {
 	}
 }
 
-func isConfirmation(m *pb.Message) bool {
-	return (m.Type == pb.MsgAppResp || m.Type == pb.MsgHeartbeatResp) && !m.Reject
+func isConfirmation(m *raftdata.Message) bool {
+	return (m.Type == raftdata.MsgAppResp || m.Type == raftdata.MsgHeartbeatResp) && !m.Reject
 }
 
 // confirm adds the commit index to a response of a quiescent follower.
-func (r *replicated) confirm(m *pb.Message) {
+func (r *replicated) confirm(m *raftdata.Message) {
 	if !r.quiescence.hasTicks() && !r.managed && isConfirmation(m) {
 		m.Commit = r.g.Commit()
 	}
@@ -132,7 +131,7 @@ func (r *replicated) confirm(m *pb.Message) {
 
 // noteConfirmation records the commit index in a follower's response. It reports whether the follower has ceased to be
 // quiescent.
-func (r *replicated) noteConfirmation(m *pb.Message) (woke bool) {
+func (r *replicated) noteConfirmation(m *raftdata.Message) (woke bool) {
 	if role := r.g.Role(); !isConfirmation(m) || !role.Leading || m.Term != role.Term {
 		return false
 	}

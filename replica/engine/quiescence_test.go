@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/group"
@@ -19,7 +19,7 @@ import (
 )
 
 // intercept passes each message to drops from now on.
-func (f *fabric) intercept(drops func(to kafkaproto.NodeID, m *pb.Message) bool) {
+func (f *fabric) intercept(drops func(to kafkaproto.NodeID, m *raftdata.Message) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.drops = func(to kafkaproto.NodeID, m *transport.Message) bool { return drops(to, &m.Raft) }
@@ -52,8 +52,8 @@ func ticksSoFar(f *fabric) (ticks [3]int) {
 func TestWriteLeavesFollowersQuiescent(t *testing.T) {
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 		writeUntilCalm(t, f, p)
-		sent := map[pb.MessageType]int{}
-		f.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool {
+		sent := map[raftdata.MessageType]int{}
+		f.intercept(func(_ kafkaproto.NodeID, m *raftdata.Message) bool {
 			sent[m.Type]++
 			return false
 		})
@@ -74,7 +74,7 @@ func TestWriteLeavesFollowersQuiescent(t *testing.T) {
 		}
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		for _, kind := range []pb.MessageType{pb.MsgApp, pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp} {
+		for _, kind := range []raftdata.MessageType{raftdata.MsgApp, raftdata.MsgAppResp, raftdata.MsgHeartbeat, raftdata.MsgHeartbeatResp} {
 			if sent[kind] != 2*writes {
 				t.Errorf("%d writes took %d of %v, want one for each follower", writes, sent[kind], kind)
 			}
@@ -87,11 +87,11 @@ func TestFollowerWithTicksGetsHeartbeats(t *testing.T) {
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 		writeUntilCalm(t, f, p)
 		var last time.Time
-		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
+		f.intercept(func(to kafkaproto.NodeID, m *raftdata.Message) bool {
 			if m.From == 30 {
 				m.Commit = 0
 			}
-			if to == 3 && m.Type == pb.MsgHeartbeat {
+			if to == 3 && m.Type == raftdata.MsgHeartbeat {
 				last = time.Now()
 			}
 			return false
@@ -138,7 +138,7 @@ func TestCallDuringWriteKeepsFailoverReady(t *testing.T) {
 	onPair(t, func(t *testing.T, r *pairRig) {
 		p := r.at(1)
 		writeUntilCalm(t, r.fabric, p)
-		r.intercept(func(_ kafkaproto.NodeID, m *pb.Message) bool { return m.Type == pb.MsgAppResp })
+		r.intercept(func(_ kafkaproto.NodeID, m *raftdata.Message) bool { return m.Type == raftdata.MsgAppResp })
 		appendOne(t, p, "value")
 		synctest.Wait()
 
@@ -195,9 +195,9 @@ func TestQuiescentFollowerSavesConfiguration(t *testing.T) {
 		}
 
 		// The follower writes the entry, and learns of its commit once its disk is full.
-		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool { return to == 3 && len(m.Entries) == 0 })
+		f.intercept(func(to kafkaproto.NodeID, m *raftdata.Message) bool { return to == 3 && len(m.Entries) == 0 })
 		leader.do(func(*group.Group) {
-			leader.change(pb.ConfChangeSingle{Type: pb.ConfChangeUpdateNode, NodeID: leader.self})
+			leader.change(raftdata.ConfChangeSingle{Type: raftdata.ConfChangeUpdateNode, NodeID: leader.self})
 		})
 		synctest.Wait()
 		end := f.failWrites(3, "")

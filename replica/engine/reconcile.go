@@ -3,8 +3,7 @@ package engine
 import (
 	"slices"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
@@ -71,7 +70,7 @@ func (r *replicated) reconcile() {
 			}
 		default:
 			if r.filesFirst() {
-				r.change(pb.ConfChangeSingle{Type: pb.ConfChangeAddLearnerNode, NodeID: m.ID})
+				r.change(raftdata.ConfChangeSingle{Type: raftdata.ConfChangeAddLearnerNode, NodeID: m.ID})
 			}
 			return
 		}
@@ -89,12 +88,12 @@ func (r *replicated) reconcile() {
 	changes := r.promotions(promote)
 	for _, id := range demote {
 		if id != r.self {
-			changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeAddLearnerNode, NodeID: id})
+			changes = append(changes, raftdata.ConfChangeSingle{Type: raftdata.ConfChangeAddLearnerNode, NodeID: id})
 		}
 	}
 	for _, id := range leaving {
 		if id != r.self {
-			changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeRemoveNode, NodeID: id})
+			changes = append(changes, raftdata.ConfChangeSingle{Type: raftdata.ConfChangeRemoveNode, NodeID: id})
 		}
 	}
 	switch {
@@ -115,10 +114,10 @@ func (r *replicated) wants(id uint64) bool {
 }
 
 // promotions returns the changes that make voters of learners that have caught up.
-func (r *replicated) promotions(ids []uint64) (changes []pb.ConfChangeSingle) {
+func (r *replicated) promotions(ids []uint64) (changes []raftdata.ConfChangeSingle) {
 	for _, id := range ids {
 		r.followers.edit(id).setCaughtAt(r.ticks) // At a distance, lookAtLag would see that only after the promotion.
-		changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeAddNode, NodeID: id})
+		changes = append(changes, raftdata.ConfChangeSingle{Type: raftdata.ConfChangeAddNode, NodeID: id})
 	}
 	return changes
 }
@@ -135,13 +134,13 @@ func (r *replicated) removable(unwanted []uint64) (ids []uint64, waits bool) {
 
 // change proposes one change. Until it is committed another one would only fill the log: raft takes an empty entry
 // in its place.
-func (r *replicated) change(changes ...pb.ConfChangeSingle) {
+func (r *replicated) change(changes ...raftdata.ConfChangeSingle) {
 	if r.changeAt > r.g.Commit() {
 		return
 	}
-	cc := pb.ConfChangeV2{Changes: changes}
+	cc := raftdata.ConfChangeV2{Changes: changes}
 	if len(changes) > 1 {
-		cc.Transition = pb.ConfChangeTransitionJointImplicit
+		cc.Transition = raftdata.ConfChangeTransitionJointImplicit
 	}
 	if err := r.g.ProposeConf(cc); err != nil {
 		r.e.log.Debug("configuration not changed", "partition", r.p.tp.String(), "error", err)

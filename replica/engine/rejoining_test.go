@@ -4,9 +4,8 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -44,7 +43,7 @@ func TestLeadershipReturnsAfterTheBrokerHasCaughtUp(t *testing.T) {
 
 			f.mu.Lock()
 			f.drops = func(_ kafkaproto.NodeID, m *transport.Message) bool {
-				acknowledges := m.Group == busy.ID && m.Raft.From == on(1)[0].ID && m.Raft.Type == pb.MsgAppResp
+				acknowledges := m.Group == busy.ID && m.Raft.From == on(1)[0].ID && m.Raft.Type == raftdata.MsgAppResp
 				return acknowledges && time.Since(began) < c.lag
 			}
 			f.mu.Unlock()

@@ -7,11 +7,12 @@ import (
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/gate"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -144,14 +145,14 @@ func (e *Engine) newReplicated(p *Partition, s *Spec) (*replicated, error) {
 // firstConf is the configuration that the log's entries begin with: that of a partition in its solo form is
 // this replica alone, at the log's end; an empty log begins as the partition was made. A log that knows its
 // configuration keeps that.
-func (s *Spec) firstConf(l *store.Log, self uint64) pb.ConfState {
+func (s *Spec) firstConf(l *store.Log, self uint64) journal.ConfState {
 	switch {
 	case l.Term() > 0:
-		return pb.ConfState{Voters: []uint64{self}}
+		return journal.ConfState{Voters: []uint64{self}}
 	case len(s.First) > 0:
-		return pb.ConfState{Voters: slices.Clone(s.First)}
+		return journal.ConfState{Voters: slices.Clone(s.First)}
 	}
-	var conf pb.ConfState
+	var conf journal.ConfState
 	for _, m := range s.Replicas {
 		if !m.isIn(s.Adding) {
 			conf.Voters = append(conf.Voters, m.ID)
@@ -299,7 +300,7 @@ func (r *replicated) stepAll(after *after) {
 		r.hearOf(s.msgs[i].Raft.From)
 		r.hearVote(&s.msgs[i])
 		r.election.hearRefusal(&s.msgs[i].Raft)
-		if s.msgs[i].Raft.Type == pb.MsgSnap {
+		if s.msgs[i].Raft.Type == raftdata.MsgSnap {
 			r.fetch(s.msgs[i].Raft)
 			continue
 		}

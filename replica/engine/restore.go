@@ -3,9 +3,9 @@ package engine
 import (
 	"slices"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // gainFactor is how many bytes a replica that restores redundancy receives outside the throttle for each byte appended.
@@ -41,7 +41,7 @@ func (r *replicated) restores(id uint64) bool {
 // restoreVoters promotes the learners that the partition had before its reassignment, while the added ones are not ready.
 // Those may be throttled or down, and the ISR must not wait for them. wanted are all learners that are to become voters.
 // The caller holds mu and leads.
-func (r *replicated) restoreVoters(conf pb.ConfState, wanted []uint64) {
+func (r *replicated) restoreVoters(conf journal.ConfState, wanted []uint64) {
 	a := r.reassignment.Load()
 	if a == nil || len(a.adding) == 0 {
 		return
@@ -60,7 +60,7 @@ func (r *replicated) restoreVoters(conf pb.ConfState, wanted []uint64) {
 	for _, id := range conf.Voters { // A rebuilt replica takes the place of its predecessor, or it would raise the quorum.
 		_, known := r.nodes[id]
 		if !known && !r.wants(id) && id != r.self {
-			changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeRemoveNode, NodeID: id})
+			changes = append(changes, raftdata.ConfChangeSingle{Type: raftdata.ConfChangeRemoveNode, NodeID: id})
 		}
 	}
 	r.change(changes...)
@@ -68,7 +68,7 @@ func (r *replicated) restoreVoters(conf pb.ConfState, wanted []uint64) {
 
 // demotedPeer returns the leaving replica that a two-replica failover has demoted, if any. It is the second copy until the
 // reassignment ends. A learner whose addition was canceled is younger.
-func (r *replicated) demotedPeer(conf pb.ConfState, added func(uint64) bool) []uint64 {
+func (r *replicated) demotedPeer(conf journal.ConfState, added func(uint64) bool) []uint64 {
 	for _, id := range slices.Sorted(slices.Values(conf.Learners)) {
 		if _, known := r.nodes[id]; known && !added(id) {
 			return []uint64{id}

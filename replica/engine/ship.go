@@ -7,10 +7,9 @@ import (
 	"fmt"
 	"io"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/jobs"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -46,7 +45,7 @@ const shipTicks = 100
 const announceTicks = 3
 
 // ship tells a replica that it must fetch files.
-func (r *replicated) ship(m pb.Message) {
+func (r *replicated) ship(m raftdata.Message) {
 	node, ok := r.nodes[m.To]
 	if !ok {
 		r.g.ReportSnapshot(m.To, false)
@@ -85,7 +84,7 @@ func (e *Engine) Stream(ctx context.Context, _ kafkaproto.NodeID, body []byte) (
 	if err != nil {
 		return nil, fmt.Errorf("snapshot of %s: %w", r.p.tp, err)
 	}
-	snap, err := x.Snapshot.Marshal()
+	snap, err := group.MarshalSnapshot(x.Snapshot)
 	if err != nil {
 		x.Close()
 		return nil, fmt.Errorf("snapshot of %s: %w", r.p.tp, err)
@@ -164,14 +163,14 @@ func (s *shipment) Close() error {
 }
 
 // fetch has files brought here. The caller holds mu.
-func (r *replicated) fetch(m pb.Message) {
+func (r *replicated) fetch(m raftdata.Message) {
 	node, ok := r.nodes[m.From]
 	if !ok || r.fetching || m.Snapshot == nil || m.To != r.self || m.Term < r.g.Role().Term {
 		return
 	}
 	if m.Snapshot.Metadata.Index <= r.g.Commit() {
 		// A repeated announcement. Raft responds to an append below the commit index with that index.
-		_ = r.g.Step(&transport.Message{Raft: pb.Message{Type: pb.MsgApp, From: m.From, To: m.To, Term: m.Term}})
+		_ = r.g.Step(&transport.Message{Raft: raftdata.Message{Type: raftdata.MsgApp, From: m.From, To: m.To, Term: m.Term}})
 		return
 	}
 	r.fetching = true
@@ -206,7 +205,7 @@ var (
 )
 
 // receive stages the files that node ships.
-func (r *replicated) receive(ctx context.Context, node kafkaproto.NodeID) (*store.Staging, *pb.Snapshot, error) {
+func (r *replicated) receive(ctx context.Context, node kafkaproto.NodeID) (*store.Staging, *raftdata.Snapshot, error) {
 	body := append(make([]byte, 0, requestSize), 1)
 	body = append(body, r.p.id.Topic[:]...)
 	body = binary.BigEndian.AppendUint32(body, uint32(r.p.id.Partition))
@@ -220,8 +219,8 @@ func (r *replicated) receive(ctx context.Context, node kafkaproto.NodeID) (*stor
 	if err != nil {
 		return nil, nil, err
 	}
-	var snap pb.Snapshot
-	if err := snap.Unmarshal(raw); err != nil {
+	snap, err := group.ParseSnapshot(raw)
+	if err != nil {
 		return nil, nil, kafkaproto.Corruptf("snapshot of %s: %v", r.p.tp, err)
 	}
 	if raw, err = readSized(stream, listLimit); err != nil {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // maxEarlyRetries is how often a replica campaigns ahead of Raft's election timeout until it next sees a leader. Early
@@ -39,8 +39,8 @@ func (p *prompts) allow(term uint64) bool {
 }
 
 // hearRefusal takes note of a vote that went to another. The caller holds mu.
-func (x *election) hearRefusal(m *pb.Message) {
-	if m.Type != pb.MsgVoteResp || !m.Reject {
+func (x *election) hearRefusal(m *raftdata.Message) {
+	if m.Type != raftdata.MsgVoteResp || !m.Reject {
 		return
 	}
 	if x.term != m.Term {

@@ -5,9 +5,8 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -69,7 +68,7 @@ func TestSplitVoteRepeatedFailovers(t *testing.T) {
 		var candidates []kafkaproto.NodeID
 		f.mu.Lock()
 		f.drops = func(to kafkaproto.NodeID, m *transport.Message) bool {
-			if m.Raft.Type == pb.MsgVoteResp && m.Raft.Reject && !slices.Contains(candidates, to) {
+			if m.Raft.Type == raftdata.MsgVoteResp && m.Raft.Reject && !slices.Contains(candidates, to) {
 				candidates = append(candidates, to)
 			}
 			return false

@@ -8,9 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/internal/leadership"
@@ -30,12 +29,12 @@ type succession struct {
 func withSuccession(t *testing.T, test func(*succession)) {
 	onThreeWithReserve(t, store.Tiering{}, func(_ *testing.T, f *fabric, p *Partition) {
 		s := &succession{fabric: f, p: p, e: f.brokers[0].engine, replicas: on(2, 3)}
-		f.intercept(func(to kafkaproto.NodeID, m *pb.Message) bool {
-			if m.Type == pb.MsgTimeoutNow {
+		f.intercept(func(to kafkaproto.NodeID, m *raftdata.Message) bool {
+			if m.Type == raftdata.MsgTimeoutNow {
 				s.chosen.CompareAndSwap(0, int32(to))
 				return true
 			}
-			return (s.muted.Load() && m.From == 20) || (s.starved.Load() && to == 2 && m.Type == pb.MsgApp)
+			return (s.muted.Load() && m.From == 20) || (s.starved.Load() && to == 2 && m.Type == raftdata.MsgApp)
 		})
 		time.Sleep(2 * returnTicks * tickEvery)
 		test(s)

@@ -7,8 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -70,7 +69,7 @@ const throttled = 64 << 10
 // up, or the window of a backlog is full. What is kept counts as on its way for raft, which sends no more than its window.
 // An append without entries behind those that are kept says nothing new. The caller holds mu.
 func (r *replicated) send(to uint64, m *transport.Message) {
-	if r.detours != nil && m.Raft.Type == pb.MsgApp && r.divert(to, m) {
+	if r.detours != nil && m.Raft.Type == raftdata.MsgApp && r.divert(to, m) {
 		return
 	}
 	if r.detours != nil && r.isIdleHeartbeat(to, &m.Raft) {
@@ -78,7 +77,7 @@ func (r *replicated) send(to uint64, m *transport.Message) {
 	}
 
 	node, ok := r.nodes[to]
-	if ok && m.Raft.Type == pb.MsgApp && r.isBacklog(to, m) {
+	if ok && m.Raft.Type == raftdata.MsgApp && r.isBacklog(to, m) {
 		r.beginBacklog(to, m)
 	}
 
@@ -87,7 +86,7 @@ func (r *replicated) send(to uint64, m *transport.Message) {
 	switch {
 	case !ok:
 		m.Drop()
-	case m.Raft.Type != pb.MsgApp, !held && !r.throttles(to) && state.backlog == nil, !held && len(m.Raft.Entries) == 0:
+	case m.Raft.Type != raftdata.MsgApp, !held && !r.throttles(to) && state.backlog == nil, !held && len(m.Raft.Entries) == 0:
 		r.e.transport.Send(node, *m)
 	case held && r.holdsTooMuch(to, m):
 		m.Drop() // The follower rejects the gap, and Raft sends from there again.

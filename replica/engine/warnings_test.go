@@ -9,9 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -65,7 +64,7 @@ func TestRejectedMessagesWarnOnceAMinute(t *testing.T) {
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 		follower := f.brokers[1]
 		for range 90 {
-			malformed := pb.Message{Type: pb.MsgApp, From: 10, To: 20, Term: uint64(p.LeaderEpoch()), Entries: []pb.Entry{{Data: []byte{0xff}}}}
+			malformed := raftdata.Message{Type: raftdata.MsgApp, From: 10, To: 20, Term: uint64(p.LeaderEpoch()), Entries: []raftdata.Entry{{Data: []byte{0xff}}}}
 			follower.engine.Raft(1, []transport.Message{{Group: p.ID(), Raft: malformed}})
 			time.Sleep(time.Second)
 		}

@@ -4,8 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -28,7 +27,7 @@ func TestConfDurable(t *testing.T) {
 	}
 	learn := func(id uint64) {
 		t.Helper()
-		cc := pb.ConfChangeV2{Changes: []pb.ConfChangeSingle{{Type: pb.ConfChangeAddLearnerNode, NodeID: id}}}
+		cc := raftdata.ConfChangeV2{Changes: []raftdata.ConfChangeSingle{{Type: raftdata.ConfChangeAddLearnerNode, NodeID: id}}}
 		if err := m.group.ProposeConf(cc); err != nil {
 			t.Fatal(err)
 		}

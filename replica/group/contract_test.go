@@ -7,8 +7,7 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -70,7 +69,7 @@ func TestBlockedCandidateStoresItsTerm(t *testing.T) {
 }
 
 // snapshotFor stages the leader's log on a follower and returns the message that announces it.
-func (w *world) snapshotFor(leader, follower *member) (pb.Message, *store.Staging) {
+func (w *world) snapshotFor(leader, follower *member) (raftdata.Message, *store.Staging) {
 	x, err := leader.log.Export()
 	w.must(err)
 	defer x.Close()
@@ -82,7 +81,7 @@ func (w *world) snapshotFor(leader, follower *member) (pb.Message, *store.Stagin
 		w.must(errors.Join(err, staged.Write(i, data)))
 	}
 	w.must(staged.Finish())
-	return pb.Message{Type: pb.MsgSnap, From: leader.id, To: follower.id, Term: leader.group.Role().Term,
+	return raftdata.Message{Type: raftdata.MsgSnap, From: leader.id, To: follower.id, Term: leader.group.Role().Term,
 		Snapshot: &x.Snapshot}, staged
 }
 
@@ -119,8 +118,8 @@ func TestCommitIndexDoesNotCoverConflictingTail(t *testing.T) {
 	w, deposed, _ := laggingWorld(t)
 	commit := deposed.group.Commit()
 	w.propose(deposed)
-	w.must(deposed.group.Step(&transport.Message{Raft: pb.Message{Type: pb.MsgApp, From: 2, To: 1, Term: 3,
-		Index: commit, LogTerm: 2, Commit: commit + 1, Entries: []pb.Entry{{Index: commit + 1, Term: 3}}}}))
+	w.must(deposed.group.Step(&transport.Message{Raft: raftdata.Message{Type: raftdata.MsgApp, From: 2, To: 1, Term: 3,
+		Index: commit, LogTerm: 2, Commit: commit + 1, Entries: []raftdata.Entry{{Index: commit + 1, Term: 3}}}}))
 	deposed.full.Add(vfs.Rule{Op: vfs.OpWrite, Glob: "*.wal", Nth: 2, Err: syscall.ENOSPC})
 	w.flush(deposed)
 	w.crash(deposed, vfs.KillCrash)

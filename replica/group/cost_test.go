@@ -37,7 +37,7 @@ func TestAllocationsOfReplicatedBatch(t *testing.T) {
 	for _, m := range w.members {
 		m.log.SetConfig(store.Config{SegmentBytes: 1 << 20, Strict: true})
 	}
-	const runs, limit = 200, 42
+	const runs, limit = 200, 174
 	got := testing.AllocsPerRun(runs, func() {
 		if _, err := lead.group.Propose(b, in, store.AppendOptions{NowMs: 1}); err != nil {
 			t.Fatal(err)

@@ -33,6 +33,9 @@
 //	P9  Entries that a replica could not write are dropped when it loses their leader, so that they never hold up an
 //	    election. Raft sees that as a restart of the replica (full.go).
 //
+// Raft's protobuf types do not leave this package: its API has the values of package raftdata, which convert.go converts.
+// Inside it, only storage messages and their responses stay in Raft's form. Read their fields with the getters.
+//
 // # Raft's storage contract
 //
 // With AsyncStorageWrites, Raft leaves these rules to the application. They add to P1 and P5, and package store

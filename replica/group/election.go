@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 )
 
@@ -38,26 +39,26 @@ type election struct {
 	savedAt store.Ticket // of the last write of the term and vote
 	waited  int          // ticks for which that write has not been durable
 
-	term     uint64     // to which the fields below belong
-	request  pb.Message // this candidate's vote request
-	granted  []uint64   // the replicas that voted for this one
-	noticed  int        // ticks left of the last notice received
-	promised int        // ticks left of the vote for another candidate, counted once it is durable
+	term     uint64           // to which the fields below belong
+	request  raftdata.Message // this candidate's vote request
+	granted  []uint64         // the replicas that voted for this one
+	noticed  int              // ticks left of the last notice received
+	promised int              // ticks left of the vote for another candidate, counted once it is durable
 
-	transfer pb.Message // the last MsgTimeoutNow received
+	transfer raftdata.Message // the last MsgTimeoutNow received
 }
 
 // enter discards the state of an earlier term.
 func (e *election) enter(term uint64) {
 	if e.term != term {
-		e.term, e.request, e.granted, e.noticed, e.promised = term, pb.Message{}, nil, 0, 0
+		e.term, e.request, e.granted, e.noticed, e.promised = term, raftdata.Message{}, nil, 0, 0
 	}
 }
 
 // Electing reports whether an election or a leadership transfer is known to be in progress. A new campaign would void
 // its votes.
 func (g *Group) Electing() bool {
-	e, st := &g.election, g.rn.BasicStatus()
+	e, st := &g.election, g.status()
 	if st.Lead != raft.None && st.LeadTransferee == raft.None {
 		return false
 	}
@@ -65,35 +66,35 @@ func (g *Group) Electing() bool {
 }
 
 // Transferring reports whether this leader rejects proposals because it is transferring its leadership.
-func (g *Group) Transferring() bool { return g.rn.BasicStatus().LeadTransferee != raft.None }
+func (g *Group) Transferring() bool { return g.status().LeadTransferee != raft.None }
 
 // AwaitsVote reports whether a slow disk delays a vote of the current term, here or on another replica.
 func (g *Group) AwaitsVote() bool {
-	e, st := &g.election, g.rn.BasicStatus()
+	e, st := &g.election, g.status()
 	return st.Lead == raft.None && (e.savedAt > g.durable && e.waited >= noticeEvery || e.term == st.Term && e.noticed > 0)
 }
 
 // IsNotice reports whether a message says that its sender's vote waits for a disk.
-func IsNotice(m *pb.Message) bool { return m.Type == pb.MsgHeartbeatResp && m.Reject }
+func IsNotice(m *raftdata.Message) bool { return m.Type == raftdata.MsgHeartbeatResp && m.Reject }
 
 // observeElection records a message that Raft has just processed.
-func (g *Group) observeElection(m *pb.Message) {
+func (g *Group) observeElection(m *raftdata.Message) {
 	notice := IsNotice(m)
-	if !notice && m.Type != pb.MsgVote && m.Type != pb.MsgVoteResp && m.Type != pb.MsgTimeoutNow {
+	if !notice && m.Type != raftdata.MsgVote && m.Type != raftdata.MsgVoteResp && m.Type != raftdata.MsgTimeoutNow {
 		return
 	}
-	e, st := &g.election, g.rn.BasicStatus()
+	e, st := &g.election, g.status()
 	e.enter(st.Term)
 	switch {
-	case m.Type == pb.MsgTimeoutNow && m.Term+1 == st.Term:
+	case m.Type == raftdata.MsgTimeoutNow && m.Term+1 == st.Term:
 		e.transfer = *m
 	case m.Term != st.Term:
-	case m.Type == pb.MsgVote && st.Vote == m.From:
+	case m.Type == raftdata.MsgVote && st.Vote == m.From:
 		if e.promised > 0 { // a repeated request passes on a notice
 			e.noticed = noticeLasts
 		}
 		e.promised = noticeLasts
-	case m.Type == pb.MsgVoteResp && !m.Reject && !slices.Contains(e.granted, m.From):
+	case m.Type == raftdata.MsgVoteResp && !m.Reject && !slices.Contains(e.granted, m.From):
 		e.granted = append(e.granted, m.From)
 	case notice && st.LeadTransferee == m.From:
 		e.noticed = noticeLasts
@@ -107,7 +108,7 @@ func (g *Group) observeElection(m *pb.Message) {
 // repeatRequest keeps the replicas that voted for this candidate from starting an election of their own.
 func (g *Group) repeatRequest() {
 	m := g.election.request
-	if m.Type != pb.MsgVote {
+	if m.Type != raftdata.MsgVote {
 		return
 	}
 	for _, m.To = range g.election.granted {
@@ -117,7 +118,7 @@ func (g *Group) repeatRequest() {
 
 // tickRaft advances Raft's clock, unless an election waits for a disk.
 func (g *Group) tickRaft() {
-	e, st := &g.election, g.rn.BasicStatus()
+	e, st := &g.election, g.status()
 	e.enter(st.Term)
 	noticed := e.noticed > 0
 	e.noticed = max(0, e.noticed-1)
@@ -141,15 +142,15 @@ func (g *Group) tickRaft() {
 // sendNotices notifies the replicas that wait for this one's vote or campaign.
 func (g *Group) sendNotices(term uint64) {
 	notify := func(to, term uint64) {
-		g.send(pb.Message{Type: pb.MsgHeartbeatResp, From: g.self, To: to, Term: term, Reject: true})
+		g.send(raftdata.Message{Type: raftdata.MsgHeartbeatResp, From: g.self, To: to, Term: term, Reject: true})
 	}
-	if t := &g.election.transfer; t.Type == pb.MsgTimeoutNow && t.Term+1 == term {
+	if t := &g.election.transfer; t.Type == raftdata.MsgTimeoutNow && t.Term+1 == term {
 		notify(t.From, t.Term)
 	}
 	for _, w := range g.waiting {
-		for i := range w.responses {
-			if m := &w.responses[i]; m.Type == pb.MsgVoteResp && m.To != g.self && m.Term == term {
-				notify(m.To, term)
+		for _, m := range w.responses {
+			if m.GetType() == pb.MsgVoteResp && m.GetTo() != g.self && m.GetTerm() == term {
+				notify(m.GetTo(), term)
 			}
 		}
 	}
@@ -163,11 +164,11 @@ func (g *Group) Campaign() error {
 }
 
 // Term returns Raft's current term. Unlike Role, it reflects the messages that were stepped since the last flush.
-func (g *Group) Term() uint64 { return g.rn.BasicStatus().Term }
+func (g *Group) Term() uint64 { return g.status().Term }
 
 // KnowsLeader reports whether Raft has a leader. Like Term, it reflects the messages that were stepped since the last flush.
-func (g *Group) KnowsLeader() bool { return g.rn.BasicStatus().Lead != raft.None }
+func (g *Group) KnowsLeader() bool { return g.status().Lead != raft.None }
 
 // Standing tells whether this replica has asked for votes and has no majority yet: each has to be on disk
 // before it is given.
-func (g *Group) Standing() bool { return g.rn.BasicStatus().RaftState == raft.StateCandidate }
+func (g *Group) Standing() bool { return g.status().RaftState == raft.StateCandidate }

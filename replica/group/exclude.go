@@ -4,6 +4,10 @@ import (
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
+	"github.com/sluicelog/sluice/log/raftproto"
 )
 
 // exclusion lets one of two voters commit without the other until it has demoted the other to a learner.
@@ -19,7 +23,7 @@ type exclusion struct {
 }
 
 // essential reports whether every quorum of a configuration contains a replica.
-func essential(conf pb.ConfState, id uint64) bool {
+func essential(conf journal.ConfState, id uint64) bool {
 	return len(conf.Voters) <= 2 && slices.Contains(conf.Voters, id) ||
 		len(conf.VotersOutgoing) <= 2 && slices.Contains(conf.VotersOutgoing, id)
 }
@@ -50,12 +54,12 @@ func (g *Group) CanExcludePeer(barrier uint64) bool {
 	}
 	// The peer may already have applied a change that is only written here.
 	for _, e := range g.log.RaftStorage().ConfEntries(g.confIndex) {
-		var cc pb.ConfChangeV2
-		if e.Type != pb.EntryConfChangeV2 || cc.Unmarshal(e.Data) != nil || len(cc.Changes) != 1 ||
-			cc.Transition != pb.ConfChangeTransitionAuto {
+		cc, err := parseConfChange(e)
+		if e.Type != raftdata.EntryConfChangeV2 || err != nil || len(cc.Changes) != 1 ||
+			cc.Transition != raftdata.ConfChangeTransitionAuto {
 			return false
 		}
-		if c := cc.Changes[0]; c.Type == pb.ConfChangeAddNode || c.Type != pb.ConfChangeUpdateNode && c.NodeID == g.self {
+		if c := cc.Changes[0]; c.Type == raftdata.ConfChangeAddNode || c.Type != raftdata.ConfChangeUpdateNode && c.NodeID == g.self {
 			return false
 		}
 	}
@@ -70,32 +74,32 @@ func (g *Group) ExcludePeer(barrier uint64) bool {
 		return false
 	}
 	g.exclusion.peer = g.Peer()
-	g.setPeerRole(pb.ConfChangeAddLearnerNode)
+	g.setPeerRole(raftdata.ConfChangeAddLearnerNode)
 	return true
 }
 
-func (g *Group) setPeerRole(role pb.ConfChangeType) {
+func (g *Group) setPeerRole(role raftdata.ConfChangeType) {
 	if peer := g.exclusion.peer; peer != 0 {
-		g.rn.ApplyConfChange(pb.ConfChange{Type: role, NodeID: peer})
+		g.rn.ApplyConfChange(&pb.ConfChange{Type: new(pb.ConfChangeType(role)), NodeId: &peer})
 	}
 }
 
 // changeConf applies a committed change to the configuration that the log defines, so that an exclusion is never stored.
-func (g *Group) changeConf(cc pb.ConfChangeI, index uint64) {
+func (g *Group) changeConf(cc raftdata.ConfChangeV2, index uint64) {
 	if !essential(g.conf, g.self) {
 		g.exclusion.essentialFrom = index
 	}
-	g.setPeerRole(pb.ConfChangeAddNode)
-	g.conf, g.confIndex = *g.rn.ApplyConfChange(cc), index
+	g.setPeerRole(raftdata.ConfChangeAddNode)
+	g.conf, g.confIndex = raftproto.ToConfState(g.rn.ApplyConfChange(fromConfChange(cc))), index
 	if g.Peer() != g.exclusion.peer {
 		g.exclusion.peer = 0
 	}
-	g.setPeerRole(pb.ConfChangeAddLearnerNode)
+	g.setPeerRole(raftdata.ConfChangeAddLearnerNode)
 }
 
 // observe counts the configuration changes in a storage message.
 func (x *exclusion) observe(m *pb.Message) {
-	if m.Snapshot != nil || slices.ContainsFunc(m.Entries, func(e pb.Entry) bool { return e.Type != pb.EntryNormal }) {
+	if m.Snapshot != nil || slices.ContainsFunc(m.Entries, func(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }) {
 		x.confWrites++
 	}
 }

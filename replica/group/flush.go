@@ -12,6 +12,9 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
+	"github.com/sluicelog/sluice/log/raftproto"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -55,28 +58,30 @@ func (g *Group) Flush() Output {
 				g.election.noticed, g.election.promised = 0, 0
 			}
 		}
-		if !raft.IsEmptyHardState(rd.HardState) && rd.HardState.Term != g.role.Term {
-			g.role.Term = rd.HardState.Term
+		if !raft.IsEmptyHardState(rd.HardState) && rd.HardState.GetTerm() != g.role.Term {
+			g.role.Term = rd.HardState.GetTerm()
 			g.roleMoved()
 		}
 		for i := range rd.ReadStates {
 			g.out.Reads = append(g.out.Reads, rd.ReadStates[i].RequestCtx)
 		}
-		for i := range rd.Messages {
-			switch m := &rd.Messages[i]; m.To {
+		for _, m := range rd.Messages {
+			switch m.GetTo() {
 			case raft.LocalAppendThread:
 				g.storageAppend(m)
 			case raft.LocalApplyThread:
 				g.apply(m)
 			}
 		}
-		for i := range rd.Messages { // behind the write: the payload comes from the file
-			switch m := &rd.Messages[i]; {
-			case raft.IsLocalMsgTarget(m.To):
-			case m.Type == pb.MsgVote:
-				g.requestVoteLater(*m)
-			case !g.canWait(m):
-				g.send(*m)
+		for _, m := range rd.Messages { // behind the write: the payload comes from the file
+			switch {
+			case raft.IsLocalMsgTarget(m.GetTo()):
+			case m.GetType() == pb.MsgVote:
+				g.requestVoteLater(m)
+			default:
+				if out := toMessage(m); !g.canWait(&out) {
+					g.send(out)
+				}
 			}
 		}
 	}
@@ -105,11 +110,11 @@ func (g *Group) FlushInto(buf []Outgoing) Output {
 // requestVoteLater sends a vote request once the candidate's term is durable, and drops it if the term could not be
 // written. Raft would send it at once, and the other replicas' votes alone can elect the candidate. After a crash it
 // could then win the same term a second time with a different log.
-func (g *Group) requestVoteLater(m pb.Message) {
-	if g.hard.Term == m.Term {
-		g.election.enter(m.Term)
-		g.election.request = m
-		g.waiting = append(g.waiting, waiting{ticket: g.last, responses: []pb.Message{m}})
+func (g *Group) requestVoteLater(m *pb.Message) {
+	if g.hard.Term == m.GetTerm() {
+		g.election.enter(m.GetTerm())
+		g.election.request = toMessage(m)
+		g.waiting = append(g.waiting, waiting{ticket: g.last, responses: []*pb.Message{m}})
 	}
 }
 
@@ -137,24 +142,25 @@ func (g *Group) answerDurable() {
 	}
 }
 
-func (g *Group) respond(responses []pb.Message) {
+func (g *Group) respond(responses []*pb.Message) {
 	for _, m := range responses {
-		if m.To != g.self {
-			g.send(m)
+		if m.GetTo() != g.self {
+			g.send(toMessage(m))
 		} else if err := g.rn.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) {
 			// A leader that was removed meanwhile does not count its own writes any more.
-			panic(fmt.Sprintf("group: own message %v for %s: %v", m.Type, g.log.TP(), err))
+			panic(fmt.Sprintf("group: own message %v for %s: %v", m.GetType(), g.log.TP(), err))
 		}
 	}
 }
 
 // storageAppend writes what raft hands to its append thread, in order behind what is blocked (P5).
 func (g *Group) storageAppend(m *pb.Message) {
+	setEntryTypes(m.Entries)
 	g.exclusion.observe(m)
 	if n := len(m.Entries); n > 0 {
-		g.tail = m.Entries[n-1].Index
-	} else if m.Snapshot != nil && !raft.IsEmptySnap(*m.Snapshot) {
-		g.tail = m.Snapshot.Metadata.Index
+		g.tail = m.Entries[n-1].GetIndex()
+	} else if !raft.IsEmptySnap(m.Snapshot) {
+		g.tail = m.Snapshot.GetMetadata().GetIndex()
 	}
 	if len(g.blocked) == 0 {
 		err := g.write(m)
@@ -162,7 +168,7 @@ func (g *Group) storageAppend(m *pb.Message) {
 			return
 		}
 		g.blockEr = err
-		g.full.blockedIn = g.rn.BasicStatus().Term
+		g.full.blockedIn = g.status().Term
 		g.notePartialWrite()
 	} else {
 		_ = g.saveTerm(m) // the journal has reserved space; RetryBlocked repeats this if it fails
@@ -175,9 +181,9 @@ func (g *Group) hold(m *pb.Message) {
 	if g.held == nil {
 		g.held = make(map[entryKey]batch.Batch)
 	}
-	for i := range m.Entries {
-		k := entryKey{m.Entries[i].Index, m.Entries[i].Term}
-		if b, ok := g.payload(&m.Entries[i]); ok && g.held[k] == nil {
+	for _, e := range m.Entries {
+		k := entryKey{e.GetIndex(), e.GetTerm()}
+		if b, ok := g.payload(raftproto.ToEntry(e)); ok && g.held[k] == nil {
 			g.held[k] = b.Clone()
 		}
 	}
@@ -202,8 +208,8 @@ func (g *Group) RetryBlocked() {
 }
 
 // payload finds the batch of an entry; false for a side entry.
-func (g *Group) payload(e *pb.Entry) (batch.Batch, bool) {
-	ent, d, err := store.EntryOf(*e)
+func (g *Group) payload(e raftdata.Entry) (batch.Batch, bool) {
+	ent, d, err := store.EntryOf(e)
 	if err != nil || ent.Kind != store.EntryData {
 		return nil, false
 	}
@@ -234,10 +240,10 @@ func (g *Group) proposal(base kafkaproto.Offset, term uint64) *proposed {
 // saveTerm writes a new term or vote. It precedes the message's entries and snapshot in the journal, so a crash
 // cannot keep what a leader sent and lose that leader's term.
 func (g *Group) saveTerm(m *pb.Message) error {
-	if m.Term < g.hard.Term || m.Term == g.hard.Term && m.Vote == raft.None {
+	if m.GetTerm() < g.hard.Term || m.GetTerm() == g.hard.Term && m.GetVote() == raft.None {
 		return nil // unchanged, or a later message's was written while this one was blocked
 	}
-	if hs := (pb.HardState{Term: m.Term, Vote: m.Vote}); !raft.IsEmptyHardState(hs) &&
+	if hs := (journal.HardState{Term: m.GetTerm(), Vote: m.GetVote()}); hs != (journal.HardState{}) &&
 		(hs.Term != g.hard.Term || hs.Vote != g.hard.Vote) {
 		// Not m.Commit: the log may still hold conflicting entries at the indexes that it covers.
 		stored, _, err := g.log.RaftStorage().InitialState()
@@ -260,8 +266,8 @@ func (g *Group) write(m *pb.Message) error {
 		return err
 	}
 	onlyBatches := len(m.Entries) > 0 && m.Snapshot == nil
-	if m.Snapshot != nil && !raft.IsEmptySnap(*m.Snapshot) {
-		if err := g.install(m.Snapshot); err != nil {
+	if !raft.IsEmptySnap(m.Snapshot) {
+		if err := g.install(raftproto.ToSnapshot(m.Snapshot)); err != nil {
 			return err
 		}
 		m.Snapshot = nil // a retry must not install it again
@@ -270,12 +276,13 @@ func (g *Group) write(m *pb.Message) error {
 		var few [4]store.Entry
 		ents := slices.Grow(few[:0], len(m.Entries))
 		for i := range m.Entries {
-			ent, _, err := store.EntryOf(m.Entries[i])
+			e := raftproto.ToEntry(m.Entries[i])
+			ent, _, err := store.EntryOf(e)
 			if err != nil {
 				panic(fmt.Sprintf("group: raft's own entry: %v", err))
 			}
 			if ent.Kind == store.EntryData {
-				b, ok := g.payload(&m.Entries[i])
+				b, ok := g.payload(e)
 				if !ok {
 					panic(fmt.Sprintf("group: entry %d of term %d of %s has no payload", ent.Index, ent.Term, g.log.TP()))
 				}
@@ -298,12 +305,12 @@ func (g *Group) write(m *pb.Message) error {
 // only batches were written, the note to raft that they can be read from the log: a leader then shows what
 // two followers have on disk before its own sync has ended. What was written to the journal has
 // consequences here, that a power cut must not take the reason from.
-func (g *Group) answerLater(responses []pb.Message, onlyBatches bool) {
+func (g *Group) answerLater(responses []*pb.Message, onlyBatches bool) {
 	n := len(responses)
 	if n == 0 {
 		return
 	}
-	note := responses[n-1].Type == pb.MsgStorageAppendResp
+	note := responses[n-1].GetType() == pb.MsgStorageAppendResp
 	if note && onlyBatches && !g.noteWaits {
 		g.respond(responses[n-1:])
 		if responses, note = responses[:n-1], false; n == 1 {
@@ -315,12 +322,12 @@ func (g *Group) answerLater(responses []pb.Message, onlyBatches bool) {
 }
 
 // install puts the staged files in the place of the log.
-func (g *Group) install(snap *pb.Snapshot) error {
+func (g *Group) install(snap raftdata.Snapshot) error {
 	ref, err := store.ParseSnapshotRef(snap.Data)
 	if err != nil || g.staged == nil {
 		panic(fmt.Sprintf("group: snapshot %d of %s, staged %t: %v", snap.Metadata.Index, g.log.TP(), g.staged != nil, err))
 	}
-	t, err := g.log.InstallSnapshot(*snap, g.staged)
+	t, err := g.log.InstallSnapshot(snap, g.staged)
 	if err != nil {
 		return err
 	}
@@ -336,8 +343,8 @@ func (g *Group) install(snap *pb.Snapshot) error {
 func (g *Group) apply(m *pb.Message) {
 	hw, last := g.hw, uint64(0)
 	for i := range m.Entries {
-		e := &m.Entries[i]
-		ent, d, err := store.EntryOf(*e)
+		e := raftproto.ToEntry(m.Entries[i])
+		ent, d, err := store.EntryOf(e)
 		if err != nil {
 			panic(fmt.Sprintf("group: committed entry of %s: %v", g.log.TP(), err))
 		}
@@ -367,16 +374,8 @@ func (g *Group) apply(m *pb.Message) {
 	g.respond(m.Responses)
 }
 
-func (g *Group) applyConf(e *pb.Entry) {
-	var cc pb.ConfChangeI
-	var err error
-	if e.Type == pb.EntryConfChange {
-		var v1 pb.ConfChange
-		err, cc = v1.Unmarshal(e.Data), v1
-	} else {
-		var v2 pb.ConfChangeV2
-		err, cc = v2.Unmarshal(e.Data), v2
-	}
+func (g *Group) applyConf(e raftdata.Entry) {
+	cc, err := parseConfChange(e)
 	if err != nil {
 		panic(fmt.Sprintf("group: configuration change %d of %s: %v", e.Index, g.log.TP(), err))
 	}
@@ -402,16 +401,17 @@ func (g *Group) saveConf() {
 }
 
 // send gives a message to the driver, with the way to its payload.
-func (g *Group) send(m pb.Message) {
-	if m.Type == pb.MsgSnap {
+func (g *Group) send(m raftdata.Message) {
+	if m.Type == raftdata.MsgSnap {
 		g.out.Snapshots = append(g.out.Snapshots, m)
 		return
 	}
-	if m.Type == pb.MsgPreVote && g.full.abstain > 0 {
+	if m.Type == raftdata.MsgPreVote && g.full.abstain > 0 {
 		return
 	}
-	if m.Type == pb.MsgHeartbeat {
+	if m.Type == raftdata.MsgHeartbeat {
 		m.Index = uint64(max(g.log.StartOffset(), g.wanted)) // raft has no use for it there (P7)
+		g.reads.noteHeartbeat(&m)
 	}
 	if refusesVote(&m) {
 		commit := g.Commit()
@@ -420,7 +420,7 @@ func (g *Group) send(m pb.Message) {
 		}
 	}
 	msg := transport.Message{Group: g.id, Raft: m}
-	if m.Type == pb.MsgApp {
+	if m.Type == raftdata.MsgApp {
 		if kept := g.keep(m.Entries, m.To); kept != nil {
 			msg.Payload = kept
 		} else if p := payloadOf(g.log, m.Entries); p != nil {

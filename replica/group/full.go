@@ -4,9 +4,9 @@ import (
 	"math"
 
 	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // A replica's responses, votes included, wait for the entries that it could not write (P5), and Raft counts those entries
@@ -30,12 +30,12 @@ type fullDisk struct {
 }
 
 // makeRoom deletes what the leader's log no longer has (P7).
-func (g *Group) makeRoom(m *pb.Message) {
+func (g *Group) makeRoom(m *raftdata.Message) {
 	if m.Index > math.MaxInt64 || kafkaproto.Offset(m.Index) <= g.log.StartOffset() ||
 		g.blockEr == nil && (g.full.lacksSpace == nil || !g.full.lacksSpace()) {
 		return
 	}
-	if st := g.rn.BasicStatus(); st.Lead == m.From && st.Term == m.Term {
+	if st := g.status(); st.Lead == m.From && st.Term == m.Term {
 		g.log.Obsolete(kafkaproto.Offset(m.Index))
 	}
 }
@@ -60,7 +60,7 @@ func (g *Group) dropUnwritten(replaced bool) {
 	if len(g.blocked) == 0 {
 		return
 	}
-	if st := g.rn.BasicStatus(); replaced || st.Lead == raft.None || st.Term > g.full.blockedIn {
+	if st := g.status(); replaced || st.Lead == raft.None || st.Term > g.full.blockedIn {
 		g.restart()
 	}
 }
@@ -77,7 +77,7 @@ func (g *Group) Resign() bool {
 
 // CanResign reports whether all of Raft's state is stored, apart from the blocked entries.
 func (g *Group) CanResign() bool {
-	st := g.rn.BasicStatus()
+	st := g.status()
 	return g.last <= g.durable && g.ConfDurable() && st.Term == g.hard.Term && st.Vote == g.hard.Vote &&
 		g.staged == nil && g.Excluded() == 0 && len(g.proposed) == 0 && g.log.Offline() == nil
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -51,7 +53,7 @@ type Output struct {
 	Messages []Outgoing
 	// Snapshots are for replicas that have fallen behind the window: the driver ships files, then
 	// calls ReportSnapshot.
-	Snapshots []pb.Message
+	Snapshots []raftdata.Message
 	// Truncated: batches from this offset on are gone; -1: none.
 	Truncated kafkaproto.Offset
 	Dropped   bool // other replicas may commit some of them: they were never written here (P9), or a snapshot replaced them
@@ -60,8 +62,8 @@ type Output struct {
 	Committed     bool
 	Role          Role
 	RoleChanged   bool
-	Conf          *pb.ConfState // the configuration that came into force
-	Reads         [][]byte      // what was given to ReadIndex, and is so
+	Conf          *journal.ConfState // the configuration that came into force
+	Reads         [][]byte           // what was given to ReadIndex, and is so
 }
 
 // Group is one replica of one partition.
@@ -74,14 +76,15 @@ type Group struct {
 
 	logger *slog.Logger
 
-	proposed  []proposed   // reserved, and not yet seen in a storage message
-	arrived   arrivals     // of the messages stepped since the last flush
-	hard      pb.HardState // what was saved last
-	conf      pb.ConfState
+	proposed  []proposed        // reserved, and not yet seen in a storage message
+	arrived   arrivals          // of the messages stepped since the last flush
+	hard      journal.HardState // what was saved last
+	conf      journal.ConfState
 	confAt    store.Ticket // of the write of conf
 	confIndex uint64       // of the entry that made it
 	exclusion exclusion
 	election  election
+	reads     readContext
 	role      Role
 	hw        kafkaproto.Offset
 	wanted    kafkaproto.Offset // of a leader: the log start that was proposed last
@@ -123,7 +126,7 @@ type Memory interface {
 
 type waiting struct {
 	ticket    store.Ticket
-	responses []pb.Message
+	responses []*pb.Message
 }
 
 const (
@@ -185,7 +188,7 @@ func (g *Group) Role() Role { return g.role }
 func (g *Group) HighWatermark() kafkaproto.Offset { return g.hw }
 
 // Conf is the configuration in force.
-func (g *Group) Conf() pb.ConfState { return g.conf }
+func (g *Group) Conf() journal.ConfState { return g.conf }
 
 // ConfDurable tells whether a restart here finds Conf, or a later one. Until then the members of the
 // configuration before may be needed for it, and must not be taken away.
@@ -195,7 +198,7 @@ func (g *Group) ConfDurable() bool { return g.confAt <= g.durable }
 func (g *Group) Tail() uint64 { return g.tail }
 
 // Commit is the index up to which entries are committed.
-func (g *Group) Commit() uint64 { return g.rn.BasicStatus().Commit }
+func (g *Group) Commit() uint64 { return g.status().Commit }
 
 // Blocked is why writes are held up, or nil.
 func (g *Group) Blocked() error { return g.blockEr }
@@ -215,7 +218,7 @@ func (g *Group) Propose(b batch.Batch, in Memory, o store.AppendOptions) (store.
 		return a, err
 	}
 	data := store.DescribeBatch(b).Append(make([]byte, 0, 17))
-	err = g.rn.Step(pb.Message{Type: pb.MsgProp, From: g.self, Entries: []pb.Entry{{Data: data}}})
+	err = g.proposeEntry(data)
 	if err != nil {
 		g.log.Unreserve(a.BaseOffset)
 		if errors.Is(err, raft.ErrProposalDropped) {
@@ -245,7 +248,7 @@ func (g *Group) ProposeLogStart(start kafkaproto.Offset) error {
 		return nil
 	}
 
-	err := g.rn.Propose(store.LogStartProposal(start))
+	err := g.proposeEntry(store.LogStartProposal(start))
 	if errors.Is(err, raft.ErrProposalDropped) {
 		return g.notLeader()
 	}
@@ -261,11 +264,11 @@ func (g *Group) ProposeLogStart(start kafkaproto.Offset) error {
 
 // ProposeConf proposes a change of the configuration. raft takes one at a time: a second one becomes
 // an empty entry, so the caller looks at Conf for what came of it.
-func (g *Group) ProposeConf(cc pb.ConfChangeV2) error {
+func (g *Group) ProposeConf(cc raftdata.ConfChangeV2) error {
 	if !g.role.Leading {
 		return g.notLeader()
 	}
-	err := g.rn.ProposeConfChange(cc)
+	err := g.rn.ProposeConfChange(fromConfChange(cc))
 	if errors.Is(err, raft.ErrProposalDropped) {
 		return g.notLeader()
 	}
@@ -275,22 +278,25 @@ func (g *Group) ProposeConf(cc pb.ConfChangeV2) error {
 // Step takes a message of another replica. A message that breaks the protocol is an error, and nothing
 // has happened: who sent it is not to be trusted.
 func (g *Group) Step(m *transport.Message) error {
-	if m.Raft.To != g.self || raft.IsLocalMsg(m.Raft.Type) || m.Raft.From == g.self || g.Excluded() != 0 {
+	if m.Raft.To != g.self || raft.IsLocalMsg(pb.MessageType(m.Raft.Type)) || m.Raft.From == g.self || g.Excluded() != 0 {
 		return nil // for an earlier replica on this broker, or ignored during an exclusion
 	}
-	if m.Raft.Type == pb.MsgPreVote && g.AwaitsVote() {
+	if m.Raft.Type == raftdata.MsgPreVote && g.AwaitsVote() {
 		return nil
 	}
-	if m.Raft.Type == pb.MsgSnap {
+	if m.Raft.Type == raftdata.MsgSnap {
 		return fmt.Errorf("snapshot for %s without its files", g.log.TP())
 	}
-	g.dropUnwritten(m.Raft.Type == pb.MsgTimeoutNow || m.Raft.Type == pb.MsgVote && m.Raft.Term > g.role.Term)
-	if m.Raft.Type == pb.MsgApp && len(m.Raft.Entries) > 0 {
+	if err := g.checkReadContext(&m.Raft); err != nil {
+		return err
+	}
+	g.dropUnwritten(m.Raft.Type == raftdata.MsgTimeoutNow || m.Raft.Type == raftdata.MsgVote && m.Raft.Term > g.role.Term)
+	if m.Raft.Type == raftdata.MsgApp && len(m.Raft.Entries) > 0 {
 		if err := g.takePayload(m); err != nil {
 			return err
 		}
 	}
-	if err := g.rn.Step(m.Raft); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) &&
+	if err := g.stepRaft(&m.Raft); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) &&
 		!errors.Is(err, raft.ErrProposalDropped) {
 		return fmt.Errorf("message %v for %s: %w", m.Raft.Type, g.log.TP(), err)
 	}
@@ -298,31 +304,31 @@ func (g *Group) Step(m *transport.Message) error {
 	if refusesVote(&m.Raft) {
 		g.learnCommit(&m.Raft)
 	}
-	if m.Raft.Type == pb.MsgHeartbeat {
+	if m.Raft.Type == raftdata.MsgHeartbeat {
 		g.makeRoom(&m.Raft)
 	}
 	return nil
 }
 
-func refusesVote(m *pb.Message) bool {
-	return m.Reject && (m.Type == pb.MsgVoteResp || m.Type == pb.MsgPreVoteResp)
+func refusesVote(m *raftdata.Message) bool {
+	return m.Reject && (m.Type == raftdata.MsgVoteResp || m.Type == raftdata.MsgPreVoteResp)
 }
 
 // learnCommit takes from a refused vote what is committed (P6).
-func (g *Group) learnCommit(m *pb.Message) {
-	st := g.rn.BasicStatus()
+func (g *Group) learnCommit(m *raftdata.Message) {
+	st := g.status()
 	if m.Commit <= st.Commit || st.Lead != raft.None {
 		return
 	}
 	// To raft it is what a leader says that has nothing to send. It looks itself whether the entry is here.
-	_ = g.rn.Step(pb.Message{Type: pb.MsgApp, From: m.From, To: g.self, Term: st.Term,
+	_ = g.stepRaft(&raftdata.Message{Type: raftdata.MsgApp, From: m.From, To: g.self, Term: st.Term,
 		Index: m.Commit, LogTerm: m.LogTerm, Commit: m.Commit})
 	_ = g.rn.ForgetLeader() // it is none
 }
 
 // StepSnapshot takes a snapshot whose files are staged. raft may have no use for it: the files are
 // discarded by the next Flush then.
-func (g *Group) StepSnapshot(m pb.Message, staged *store.Staging) error {
+func (g *Group) StepSnapshot(m raftdata.Message, staged *store.Staging) error {
 	g.dropUnwritten(true) // On a full disk, the snapshot may be what frees space.
 	if g.staged != nil || len(g.blocked) > 0 || g.Excluded() != 0 {
 		return errors.Join(fmt.Errorf("snapshot for %s: another one is being installed", g.log.TP()), staged.Discard())
@@ -332,7 +338,7 @@ func (g *Group) StepSnapshot(m pb.Message, staged *store.Staging) error {
 			g.log.TP(), s.Metadata.Term, m.Term), staged.Discard())
 	}
 	g.staged = staged
-	if err := g.rn.Step(m); err != nil {
+	if err := g.stepRaft(&m); err != nil {
 		return fmt.Errorf("snapshot for %s: %w", g.log.TP(), err)
 	}
 	return nil
@@ -367,7 +373,7 @@ func (g *Group) Tick() {
 }
 
 // Ahead tells whether the log here has what the sender of a vote's request lacks, which is refused for that.
-func (g *Group) Ahead(m *pb.Message) bool {
+func (g *Group) Ahead(m *raftdata.Message) bool {
 	st := g.log.RaftStorage()
 	last, err := st.LastIndex()
 	if err != nil {
@@ -386,12 +392,12 @@ func (g *Group) TransferLeader(to uint64) { g.rn.TransferLeader(to) }
 // Yield has another replica stand for election now, by a leader whose own write is held up: TransferLeader
 // would wait until that replica has what was not written here either.
 func (g *Group) Yield(to uint64) {
-	g.send(pb.Message{Type: pb.MsgTimeoutNow, From: g.self, To: to, Term: g.role.Term})
+	g.send(raftdata.Message{Type: raftdata.MsgTimeoutNow, From: g.self, To: to, Term: g.role.Term})
 }
 
 // Heard tells a leader that another replica lives, by what its broker says.
 func (g *Group) Heard(id uint64) {
-	_ = g.rn.Step(pb.Message{Type: pb.MsgHeartbeatResp, From: id, To: g.self, Term: g.role.Term}) // unknown: it left
+	_ = g.stepRaft(&raftdata.Message{Type: raftdata.MsgHeartbeatResp, From: id, To: g.self, Term: g.role.Term}) // unknown: it left
 }
 
 // ReadIndex asks the others whether this replica leads still; Output.Reads has ctx once they say so, and
@@ -450,7 +456,7 @@ type Progress struct {
 // Progress visits what a leader knows of each replica, itself included.
 func (g *Group) Progress(visit func(id uint64, p Progress)) {
 	last, _ := g.log.RaftStorage().LastIndex()
-	commit := g.rn.BasicStatus().Commit
+	commit := g.status().Commit
 	g.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr raftProgress) {
 		visit(id, Progress{
 			Match: pr.Match, Active: pr.RecentActive || id == g.self, Learner: typ == raft.ProgressTypeLearner,

@@ -10,8 +10,6 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -76,8 +74,8 @@ func newWorld(t testing.TB, seed uint64, n int) *world {
 	return w
 }
 
-func (w *world) conf() pb.ConfState {
-	var conf pb.ConfState
+func (w *world) conf() journal.ConfState {
+	var conf journal.ConfState
 	for _, m := range w.members {
 		conf.Voters = append(conf.Voters, m.id)
 	}

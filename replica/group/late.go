@@ -4,7 +4,8 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // calmTicks is for how long all is told at once after a change: who does not know yet that he may vote
@@ -16,11 +17,11 @@ type lateCommit struct{ to, term, index, logTerm, commit uint64 }
 
 // canWait keeps a message that only tells a follower what is committed. Any other append to it says the
 // same and takes its place, and so may a heartbeat.
-func (g *Group) canWait(m *pb.Message) bool {
-	if m.Type == pb.MsgHeartbeat { // its commit index is at most what the follower has acknowledged
+func (g *Group) canWait(m *raftdata.Message) bool {
+	if m.Type == raftdata.MsgHeartbeat { // its commit index is at most what the follower has acknowledged
 		g.late = slices.DeleteFunc(g.late, func(l lateCommit) bool { return l.to == m.To && l.index <= m.Commit })
 	}
-	if m.Type != pb.MsgApp || g.prompt {
+	if m.Type != raftdata.MsgApp || g.prompt {
 		return false
 	}
 	g.late = slices.DeleteFunc(g.late, func(l lateCommit) bool { return l.to == m.To })
@@ -51,7 +52,7 @@ func (g *Group) sendLate() {
 		if g.lazy && g.calm >= calmTicks && g.progressOf(l.to).Match >= l.index {
 			return false
 		}
-		g.send(pb.Message{Type: pb.MsgApp, From: g.self, To: l.to, Term: l.term, Index: l.index, LogTerm: l.logTerm, Commit: l.commit})
+		g.send(raftdata.Message{Type: raftdata.MsgApp, From: g.self, To: l.to, Term: l.term, Index: l.index, LogTerm: l.logTerm, Commit: l.commit})
 		return true
 	})
 }

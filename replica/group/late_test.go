@@ -5,16 +5,15 @@ import (
 	"slices"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // all carries every message on the wire, and those that come of them, with the syncs; it gives how many
 // there were of each type.
-func (w *world) all() map[pb.MessageType]int {
-	seen := map[pb.MessageType]int{}
+func (w *world) all() map[raftdata.MessageType]int {
+	seen := map[raftdata.MessageType]int{}
 	for len(w.net) > 0 {
 		seen[w.net[0].msg.Raft.Type]++
 		w.deliver(0, false)
@@ -47,7 +46,7 @@ func TestCommitsGoWithEntries(t *testing.T) {
 		return of
 	}
 	w.propose(lead)
-	if got := w.all(); got[pb.MsgApp] <= 2 || hw() != "1 1 " {
+	if got := w.all(); got[raftdata.MsgApp] <= 2 || hw() != "1 1 " {
 		t.Errorf("soon after the election: %v, and the followers' high watermarks are %s", got, hw())
 	}
 	for range calmTicks {
@@ -57,7 +56,7 @@ func TestCommitsGoWithEntries(t *testing.T) {
 	}
 	for i := range 3 {
 		w.propose(lead)
-		if got := w.all(); got[pb.MsgApp] != 2 || got[pb.MsgAppResp] != 2 || len(got) != 2 {
+		if got := w.all(); got[raftdata.MsgApp] != 2 || got[raftdata.MsgAppResp] != 2 || len(got) != 2 {
 			t.Errorf("a batch costs %v", got)
 		}
 		if want := fmt.Sprint(i+1, " ", i+1, " "); lead.group.HighWatermark() != 2+kafkaproto.Offset(i) || hw() != want {
@@ -109,7 +108,7 @@ func TestConfCommitIsNotPostponed(t *testing.T) {
 	lead := w.calmLeader()
 	lead.group.lazy = true
 	const learner = 4
-	change := pb.ConfChangeV2{Changes: []pb.ConfChangeSingle{{Type: pb.ConfChangeAddLearnerNode, NodeID: learner}}}
+	change := raftdata.ConfChangeV2{Changes: []raftdata.ConfChangeSingle{{Type: raftdata.ConfChangeAddLearnerNode, NodeID: learner}}}
 	if err := lead.group.ProposeConf(change); err != nil {
 		t.Fatal(err)
 	}

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -41,11 +40,11 @@ func (w *world) isolate(ids ...uint64) {
 }
 
 // reconfigure commits one change. With several ids it is a joint change, which takes two entries.
-func (w *world) reconfigure(leader *member, kind pb.ConfChangeType, ids ...uint64) {
+func (w *world) reconfigure(leader *member, kind raftdata.ConfChangeType, ids ...uint64) {
 	w.t.Helper()
-	var cc pb.ConfChangeV2
+	var cc raftdata.ConfChangeV2
 	for _, id := range ids {
-		cc.Changes = append(cc.Changes, pb.ConfChangeSingle{Type: kind, NodeID: id})
+		cc.Changes = append(cc.Changes, raftdata.ConfChangeSingle{Type: kind, NodeID: id})
 	}
 	if err := leader.group.ProposeConf(cc); err != nil {
 		w.t.Fatal(err)
@@ -57,16 +56,16 @@ func (w *world) reconfigure(leader *member, kind pb.ConfChangeType, ids ...uint6
 // applying any. Two of the five must not elect it.
 func TestRestartWithUnappliedConfChanges(t *testing.T) {
 	histories := map[string]func(w *world, leader *member){
-		"joint change": func(w *world, leader *member) { w.reconfigure(leader, pb.ConfChangeAddNode, 4, 5) },
+		"joint change": func(w *world, leader *member) { w.reconfigure(leader, raftdata.ConfChangeAddNode, 4, 5) },
 		"two simple changes": func(w *world, leader *member) {
-			w.reconfigure(leader, pb.ConfChangeAddNode, 4)
-			w.reconfigure(leader, pb.ConfChangeAddNode, 5)
+			w.reconfigure(leader, raftdata.ConfChangeAddNode, 4)
+			w.reconfigure(leader, raftdata.ConfChangeAddNode, 5)
 		},
 		"four changes among other entries": func(w *world, leader *member) {
-			w.reconfigure(leader, pb.ConfChangeAddNode, 4)
+			w.reconfigure(leader, raftdata.ConfChangeAddNode, 4)
 			w.propose(leader)
-			w.reconfigure(leader, pb.ConfChangeAddLearnerNode, 4)
-			w.reconfigure(leader, pb.ConfChangeAddNode, 4, 5)
+			w.reconfigure(leader, raftdata.ConfChangeAddLearnerNode, 4)
+			w.reconfigure(leader, raftdata.ConfChangeAddNode, 4, 5)
 			_ = leader.group.ProposeLogStart(0)
 			w.propose(leader)
 			w.run(leader)
@@ -80,7 +79,7 @@ func TestRestartWithUnappliedConfChanges(t *testing.T) {
 					defer w.close()
 					one, two, three := w.member(1), w.member(2), w.member(3)
 					w.elect(one)
-					w.reconfigure(one, pb.ConfChangeAddLearnerNode, 4, 5)
+					w.reconfigure(one, raftdata.ConfChangeAddLearnerNode, 4, 5)
 					w.isolate(2)
 					history(w, one)
 					w.isolate()
@@ -120,7 +119,7 @@ func TestRestartDoesNotCommitLastConfChange(t *testing.T) {
 	committed := one.group.Commit()
 	w.isolate(1)
 	for _, id := range []uint64{2, 3} { // Raft replaces the second change with an empty entry
-		_ = one.group.ProposeConf(pb.ConfChangeV2{Changes: []pb.ConfChangeSingle{{Type: pb.ConfChangeRemoveNode, NodeID: id}}})
+		_ = one.group.ProposeConf(raftdata.ConfChangeV2{Changes: []raftdata.ConfChangeSingle{{Type: raftdata.ConfChangeRemoveNode, NodeID: id}}})
 	}
 	_ = one.group.ProposeLogStart(0)
 	w.propose(one)

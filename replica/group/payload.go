@@ -6,10 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -27,7 +26,7 @@ type keptPayload struct {
 
 // keep gives the payload of entries out of memory, if all of it was proposed just now and stays; nil: it does not.
 // What is too large for one message is better read piece by piece, and who is no voter may have to wait.
-func (g *Group) keep(ents []pb.Entry, to uint64) *keptPayload {
+func (g *Group) keep(ents []raftdata.Entry, to uint64) *keptPayload {
 	if len(g.proposed) == 0 || !slices.Contains(g.conf.Voters, to) {
 		return nil
 	}
@@ -100,8 +99,8 @@ type described struct {
 }
 
 // describe returns false for an entry without a batch.
-func describe(e *pb.Entry) (described, bool) {
-	if e.Type != pb.EntryNormal || len(e.Data) == 0 {
+func describe(e *raftdata.Entry) (described, bool) {
+	if e.Type != raftdata.EntryNormal || len(e.Data) == 0 {
 		return described{}, false
 	}
 	d, err := store.ParseDescriptor(e.Data) // it fails for a log start
@@ -109,7 +108,7 @@ func describe(e *pb.Entry) (described, bool) {
 }
 
 // payloadOf gives the payload of entries, or nil when there is no batch among them.
-func payloadOf(l *store.Log, ents []pb.Entry) *filePayload {
+func payloadOf(l *store.Log, ents []raftdata.Entry) *filePayload {
 	var p *filePayload
 	for i := range ents {
 		d, ok := describe(&ents[i])

@@ -17,7 +17,7 @@ func (g *Group) ProposeRemote(p bucket.Pointer) error {
 	if err := g.log.CheckRemote(p); err != nil {
 		return err
 	}
-	err := g.rn.Propose(store.RemoteProposal(p))
+	err := g.proposeEntry(store.RemoteProposal(p))
 	if errors.Is(err, raft.ErrProposalDropped) {
 		return g.notLeader()
 	}
@@ -25,4 +25,4 @@ func (g *Group) ProposeRemote(p bucket.Pointer) error {
 }
 
 // Applied is the index up to which committed entries have taken effect.
-func (g *Group) Applied() uint64 { return g.rn.BasicStatus().Applied }
+func (g *Group) Applied() uint64 { return g.status().Applied }

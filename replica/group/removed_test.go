@@ -3,7 +3,7 @@ package group
 import (
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // TestLeaderIsRemoved: a leader that has applied its own removal has written more, which is not durable yet:
@@ -33,7 +33,7 @@ func TestLeaderIsRemoved(t *testing.T) {
 	if !lead.group.Role().Ready {
 		t.Fatalf("%+v", lead.group.Role())
 	}
-	err := lead.group.ProposeConf(pb.ConfChangeV2{Changes: []pb.ConfChangeSingle{{Type: pb.ConfChangeRemoveNode, NodeID: 1}}})
+	err := lead.group.ProposeConf(raftdata.ConfChangeV2{Changes: []raftdata.ConfChangeSingle{{Type: raftdata.ConfChangeRemoveNode, NodeID: 1}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestVoterLearnsOfRemoval(t *testing.T) {
 		t.Fatal(err)
 	}
 	steps(50)
-	err := lead.group.ProposeConf(pb.ConfChangeV2{Changes: []pb.ConfChangeSingle{{Type: pb.ConfChangeRemoveNode, NodeID: 1}}})
+	err := lead.group.ProposeConf(raftdata.ConfChangeV2{Changes: []raftdata.ConfChangeSingle{{Type: raftdata.ConfChangeRemoveNode, NodeID: 1}}})
 	if err != nil {
 		t.Fatal(err)
 	}

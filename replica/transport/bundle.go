@@ -6,9 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // bundleHeader precedes each message of a bundle:
@@ -150,7 +149,7 @@ func ParseBundle(data []byte, released func()) ([]Message, error) {
 		if err := parseRaft(body, &m); err != nil {
 			return nil, err
 		}
-		if m.Raft.Type != pb.MsgApp || len(m.Raft.Entries) == 0 {
+		if m.Raft.Type != raftdata.MsgApp || len(m.Raft.Entries) == 0 {
 			return nil, kafkaproto.Corruptf("a bundle holds a raft message %v with %d entries", m.Raft.Type, len(m.Raft.Entries))
 		}
 		if len(payload) > 0 {

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // joinable is a payload that can be joined, and that fails to load if it is nil.
@@ -33,7 +32,7 @@ func (p *joinable) Join(next Payload) bool {
 func appendAfter(partition int32, index uint64) Message {
 	return Message{
 		Group: kafkaproto.PartitionID{Partition: partition}, Payload: &joinable{[]byte{byte(index + 1)}},
-		Raft: pb.Message{Type: pb.MsgApp, To: 2, From: 1, Term: 1, Index: index, LogTerm: 1, Commit: index, Entries: []pb.Entry{{Term: 1, Index: index + 1}}},
+		Raft: raftdata.Message{Type: raftdata.MsgApp, To: 2, From: 1, Term: 1, Index: index, LogTerm: 1, Commit: index, Entries: []raftdata.Entry{{Term: 1, Index: index + 1}}},
 	}
 }
 

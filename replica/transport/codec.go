@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // The body of kindRaft. Lists are a count and their elements.
@@ -27,11 +26,11 @@ const (
 
 // travels says which messages go between replicas. The others are a replica's to itself, or would
 // make one append what it has not numbered (MsgProp).
-func travels(t pb.MessageType) bool {
+func travels(t raftdata.MessageType) bool {
 	switch t {
-	case pb.MsgApp, pb.MsgAppResp, pb.MsgVote, pb.MsgVoteResp, pb.MsgSnap, pb.MsgHeartbeat,
-		pb.MsgHeartbeatResp, pb.MsgTransferLeader, pb.MsgTimeoutNow, pb.MsgReadIndex, pb.MsgReadIndexResp,
-		pb.MsgPreVote, pb.MsgPreVoteResp:
+	case raftdata.MsgApp, raftdata.MsgAppResp, raftdata.MsgVote, raftdata.MsgVoteResp, raftdata.MsgSnap, raftdata.MsgHeartbeat,
+		raftdata.MsgHeartbeatResp, raftdata.MsgTransferLeader, raftdata.MsgTimeoutNow, raftdata.MsgReadIndex, raftdata.MsgReadIndexResp,
+		raftdata.MsgPreVote, raftdata.MsgPreVoteResp:
 		return true
 	default:
 		return false
@@ -39,7 +38,7 @@ func travels(t pb.MessageType) bool {
 }
 
 // raftSize is the number of bytes that appendRaft adds.
-func raftSize(m *pb.Message) int {
+func raftSize(m *raftdata.Message) int {
 	n := raftFixed + len(m.Context)
 	for i := range m.Entries {
 		n += entrySize + len(m.Entries[i].Data)
@@ -53,8 +52,8 @@ func raftSize(m *pb.Message) int {
 }
 
 // appendRaft encodes a message without its payload. What can't be encoded is an error.
-func appendRaft(b []byte, group kafkaproto.PartitionID, m *pb.Message) ([]byte, error) {
-	if !travels(m.Type) || len(m.Responses) > 0 {
+func appendRaft(b []byte, group kafkaproto.PartitionID, m *raftdata.Message) ([]byte, error) {
+	if !travels(m.Type) {
 		return b, fmt.Errorf("raft message %v cannot be sent to other replicas", m.Type)
 	}
 	if n := raftSize(m); n > maxRaft || len(m.Context) > math.MaxUint16 {
@@ -149,7 +148,7 @@ func parseRaft(b []byte, m *Message) error {
 	copy(m.Group.Topic[:], c.take(16))
 	m.Group.Partition = int32(c.u32())
 	r := &m.Raft
-	r.Type = pb.MessageType(c.u8())
+	r.Type = raftdata.MessageType(c.u8())
 	flags := c.u8()
 	for _, v := range [...]*uint64{&r.To, &r.From, &r.Term, &r.LogTerm, &r.Index, &r.Commit, &r.Vote, &r.RejectHint} {
 		*v = c.u64()
@@ -171,7 +170,7 @@ func parseRaft(b []byte, m *Message) error {
 	} else if flags&flagAutoLeave != 0 {
 		c.short = true
 	}
-	if c.short || len(c.b) > 0 || (r.Snapshot != nil) != (r.Type == pb.MsgSnap) {
+	if c.short || len(c.b) > 0 || (r.Snapshot != nil) != (r.Type == raftdata.MsgSnap) {
 		return kafkaproto.Corruptf("raft message %v of %d bytes is truncated or has trailing bytes", r.Type, len(b))
 	}
 	return nil
@@ -179,7 +178,7 @@ func parseRaft(b []byte, m *Message) error {
 
 // parseEntries reads the entries. Those of MsgApp must be what a leader's are, as raft takes that for
 // granted: without gaps, terms rising from LogTerm to at most the leader's.
-func parseEntries(c *cursor, r *pb.Message) error {
+func parseEntries(c *cursor, r *raftdata.Message) error {
 	n := int64(c.u32())
 	if n > int64(len(c.b)/entrySize) {
 		return kafkaproto.Corruptf("raft message %v of %d entries in %d bytes", r.Type, n, len(c.b))
@@ -187,24 +186,24 @@ func parseEntries(c *cursor, r *pb.Message) error {
 	if n == 0 {
 		return nil
 	}
-	if r.Type != pb.MsgApp && r.Type != pb.MsgReadIndex && r.Type != pb.MsgReadIndexResp {
+	if r.Type != raftdata.MsgApp && r.Type != raftdata.MsgReadIndex && r.Type != raftdata.MsgReadIndexResp {
 		return kafkaproto.Corruptf("raft message %v with %d entries", r.Type, n)
 	}
-	r.Entries = make([]pb.Entry, n)
+	r.Entries = make([]raftdata.Entry, n)
 	data := make([]byte, 0, max(0, len(c.b)-int(n)*entrySize)) // of all entries; they are small
 	last := r.LogTerm
 	for i := range r.Entries {
 		e := &r.Entries[i]
-		e.Type, e.Term, e.Index = pb.EntryType(c.u8()), c.u64(), c.u64()
+		e.Type, e.Term, e.Index = raftdata.EntryType(c.u8()), c.u64(), c.u64()
 		if d := c.take(int(c.u32())); len(d) > 0 {
 			at := len(data)
 			data = append(data, d...)
 			e.Data = data[at:len(data):len(data)]
 		}
-		if c.short || e.Type > pb.EntryConfChangeV2 {
+		if c.short || e.Type > raftdata.EntryConfChangeV2 {
 			return kafkaproto.Corruptf("entry %d of %d is truncated or of type %d", i, n, e.Type)
 		}
-		if r.Type == pb.MsgApp && (e.Index != r.Index+1+uint64(i) || e.Index == 0 || e.Term < last || e.Term > r.Term) {
+		if r.Type == raftdata.MsgApp && (e.Index != r.Index+1+uint64(i) || e.Index == 0 || e.Term < last || e.Term > r.Term) {
 			return kafkaproto.Corruptf("entry %d has index %d and term %d after index %d and term %d, in term %d", i,
 				e.Index, e.Term, r.Index, last, r.Term)
 		}
@@ -213,8 +212,8 @@ func parseEntries(c *cursor, r *pb.Message) error {
 	return nil
 }
 
-func parseSnapshot(c *cursor) *pb.Snapshot {
-	s := &pb.Snapshot{}
+func parseSnapshot(c *cursor) *raftdata.Snapshot {
+	s := &raftdata.Snapshot{}
 	s.Metadata.Index, s.Metadata.Term = c.u64(), c.u64()
 	conf := &s.Metadata.ConfState
 	for _, ids := range [...]*[]uint64{&conf.Voters, &conf.Learners, &conf.VotersOutgoing, &conf.LearnersNext} {

@@ -10,28 +10,28 @@ import (
 	"runtime"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // samples are messages of all shapes.
 func samples() []Message {
-	snap := Message{Group: group(3), Raft: pb.Message{Type: pb.MsgSnap, To: 3, From: 1, Term: 9, Snapshot: &pb.Snapshot{
+	snap := Message{Group: group(3), Raft: raftdata.Message{Type: raftdata.MsgSnap, To: 3, From: 1, Term: 9, Snapshot: &raftdata.Snapshot{
 		Data: []byte("what to fetch"),
-		Metadata: pb.SnapshotMetadata{Index: 77, Term: 8, ConfState: pb.ConfState{
+		Metadata: raftdata.SnapshotMetadata{Index: 77, Term: 8, ConfState: journal.ConfState{
 			Voters: []uint64{1, 2, 3}, Learners: []uint64{4}, VotersOutgoing: []uint64{1, 2, 5}, LearnersNext: []uint64{5},
 			AutoLeave: true,
 		}},
 	}}}
 	conf := appendMessage(group(2), 10, 100, 0, 200)
-	conf.Raft.Entries[1].Type, conf.Raft.Entries[1].Data = pb.EntryConfChangeV2, []byte("change")
+	conf.Raft.Entries[1].Type, conf.Raft.Entries[1].Data = raftdata.EntryConfChangeV2, []byte("change")
 	return []Message{
 		appendMessage(group(1), 0), appendMessage(group(1), 41, 100, 0, 5000), conf, snap, voteMessage(group(4), 3),
-		{Raft: pb.Message{Type: pb.MsgAppResp, To: 1, From: 2, Term: 1<<64 - 1, Index: 5, Reject: true, RejectHint: 4, LogTerm: 3}},
-		{Raft: pb.Message{Type: pb.MsgHeartbeat, Commit: 8, Context: []byte("read")}},
-		{Raft: pb.Message{Type: pb.MsgReadIndex, Entries: []pb.Entry{{Data: []byte("read")}}}},
-		{Raft: pb.Message{Type: pb.MsgSnap, Snapshot: &pb.Snapshot{}}},
+		{Raft: raftdata.Message{Type: raftdata.MsgAppResp, To: 1, From: 2, Term: 1<<64 - 1, Index: 5, Reject: true, RejectHint: 4, LogTerm: 3}},
+		{Raft: raftdata.Message{Type: raftdata.MsgHeartbeat, Commit: 8, Context: []byte("read")}},
+		{Raft: raftdata.Message{Type: raftdata.MsgReadIndex, Entries: []raftdata.Entry{{Data: []byte("read")}}}},
+		{Raft: raftdata.Message{Type: raftdata.MsgSnap, Snapshot: &raftdata.Snapshot{}}},
 	}
 }
 
@@ -59,26 +59,24 @@ func TestRaftCodec(t *testing.T) {
 
 // TestRaftRefused lists what no replica sends another, or would make raft panic.
 func TestRaftRefused(t *testing.T) {
-	for _, typ := range []pb.MessageType{pb.MsgHup, pb.MsgBeat, pb.MsgProp, pb.MsgUnreachable, pb.MsgSnapStatus,
-		pb.MsgCheckQuorum, pb.MsgStorageAppend, pb.MsgStorageAppendResp, pb.MsgStorageApply, pb.MsgStorageApplyResp,
-		pb.MsgForgetLeader} {
-		if _, err := appendRaft(nil, group(1), &pb.Message{Type: typ}); err == nil {
+	for _, typ := range []raftdata.MessageType{0, 1, 2, 10, 11, 12, 19, 20, 21, 22, 23} { // MsgProp and Raft's local messages
+		if _, err := appendRaft(nil, group(1), &raftdata.Message{Type: typ}); err == nil {
 			t.Errorf("%v is sent", typ)
 		}
-		b, _ := appendRaft(nil, group(1), &pb.Message{Type: pb.MsgVote})
+		b, _ := appendRaft(nil, group(1), &raftdata.Message{Type: raftdata.MsgVote})
 		b[20] = byte(typ)
 		if err := parseRaft(b, &Message{}); err == nil {
 			t.Errorf("%v is taken", typ)
 		}
 	}
-	for name, change := range map[string]func(*pb.Message){
-		"a gap":                    func(m *pb.Message) { m.Entries[1].Index++ },
-		"not behind its index":     func(m *pb.Message) { m.Index-- },
-		"a term that falls":        func(m *pb.Message) { m.Entries[1].Term = 5 },
-		"a term of the future":     func(m *pb.Message) { m.Entries[1].Term = 8 },
-		"a term before the one":    func(m *pb.Message) { m.LogTerm = 7 },
-		"an unknown entry":         func(m *pb.Message) { m.Entries[0].Type = 3 },
-		"a snapshot where none is": func(m *pb.Message) { m.Snapshot = &pb.Snapshot{} },
+	for name, change := range map[string]func(*raftdata.Message){
+		"a gap":                    func(m *raftdata.Message) { m.Entries[1].Index++ },
+		"not behind its index":     func(m *raftdata.Message) { m.Index-- },
+		"a term that falls":        func(m *raftdata.Message) { m.Entries[1].Term = 5 },
+		"a term of the future":     func(m *raftdata.Message) { m.Entries[1].Term = 8 },
+		"a term before the one":    func(m *raftdata.Message) { m.LogTerm = 7 },
+		"an unknown entry":         func(m *raftdata.Message) { m.Entries[0].Type = 3 },
+		"a snapshot where none is": func(m *raftdata.Message) { m.Snapshot = &raftdata.Snapshot{} },
 	} {
 		m := appendMessage(group(1), 41, 100, 100)
 		change(&m.Raft)

@@ -6,7 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // TestGoldenFrames pins the handshake, the kinds of frames and the encoding of Raft messages. Level 2
@@ -22,17 +23,17 @@ func TestGoldenFrames(t *testing.T) {
 	for _, kind := range []uint8{kindRaft, kindLiveness, kindCall, kindCancel, kindAnswer, kindOpen, kindCredit, kindStop, kindChunk, kindEnd} {
 		fmt.Fprintf(&got, "kind %d, body of %d to %d bytes: %x\n", kind, bodyMin[kind], bodyMax[kind], idFrame(kind, 7))
 	}
-	for kind := range pb.MessageType(64) {
+	for kind := range raftdata.MessageType(64) {
 		if !travels(kind) {
 			continue
 		}
-		m := pb.Message{Type: kind, To: 1, From: 2, Term: 3, LogTerm: 4, Index: 5, Commit: 6, Vote: 7, RejectHint: 8,
-			Reject: kind == pb.MsgAppResp, Context: []byte{9}}
+		m := raftdata.Message{Type: kind, To: 1, From: 2, Term: 3, LogTerm: 4, Index: 5, Commit: 6, Vote: 7, RejectHint: 8,
+			Reject: kind == raftdata.MsgAppResp, Context: []byte{9}}
 		switch kind {
-		case pb.MsgApp:
+		case raftdata.MsgApp:
 			m.Entries = appendMessage(group(1), 5, 100, 0).Raft.Entries
-		case pb.MsgSnap:
-			m.Snapshot = &pb.Snapshot{Data: []byte{1}, Metadata: pb.SnapshotMetadata{Index: 2, Term: 3, ConfState: pb.ConfState{
+		case raftdata.MsgSnap:
+			m.Snapshot = &raftdata.Snapshot{Data: []byte{1}, Metadata: raftdata.SnapshotMetadata{Index: 2, Term: 3, ConfState: journal.ConfState{
 				Voters: []uint64{4}, Learners: []uint64{5}, VotersOutgoing: []uint64{6}, LearnersNext: []uint64{7}, AutoLeave: true,
 			}}}
 		}

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/goleak"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 )
 
@@ -205,11 +205,11 @@ func pattern(seed uint32, n int) []byte {
 
 // appendMessage makes a MsgApp of entries with batches of these sizes behind index.
 func appendMessage(g kafkaproto.PartitionID, index uint64, sizes ...int) Message {
-	m := Message{Group: g, Raft: pb.Message{Type: pb.MsgApp, To: 2, From: 1, Term: 7, LogTerm: 5, Index: index, Commit: index}}
+	m := Message{Group: g, Raft: raftdata.Message{Type: raftdata.MsgApp, To: 2, From: 1, Term: 7, LogTerm: 5, Index: index, Commit: index}}
 	var payload Bytes
 	for i, size := range sizes {
 		at := index + 1 + uint64(i)
-		e := pb.Entry{Index: at, Term: 6}
+		e := raftdata.Entry{Index: at, Term: 6}
 		if size > 0 {
 			e.Data = store.Descriptor{Base: kafkaproto.Offset(at), Span: 1, Size: uint32(size)}.Append(nil)
 			payload = append(payload, pattern(uint32(at), size)...)
@@ -223,7 +223,7 @@ func appendMessage(g kafkaproto.PartitionID, index uint64, sizes ...int) Message
 }
 
 func voteMessage(g kafkaproto.PartitionID, term uint64) Message {
-	return Message{Group: g, Raft: pb.Message{Type: pb.MsgVote, To: 2, From: 1, Term: term, LogTerm: 5, Index: 10}}
+	return Message{Group: g, Raft: raftdata.Message{Type: raftdata.MsgVote, To: 2, From: 1, Term: term, LogTerm: 5, Index: 10}}
 }
 
 // payloadOf gives a received message's bytes.

@@ -6,9 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // peer is a broker that is sent to: four links, of which control leads. The others are dialled while
@@ -71,7 +70,7 @@ func (t *TCP) newPeer(id kafkaproto.NodeID, addr Peer, before *peer) *peer {
 
 // route is the connection of a message (W3).
 func route(m *Message) role {
-	if m.Raft.Type != pb.MsgApp && m.Raft.Type != pb.MsgSnap {
+	if m.Raft.Type != raftdata.MsgApp && m.Raft.Type != raftdata.MsgSnap {
 		return roleControl
 	}
 	h := uint32(m.Group.Partition)*0x9e3779b1 ^ uint32(m.Group.Topic[15]) ^ uint32(m.Group.Topic[0])<<8

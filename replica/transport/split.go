@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 )
 
@@ -89,11 +88,11 @@ func pieces(m Message, limit int64) (out []Message, release func(), err error) {
 }
 
 // payloadSizes tells how many bytes of the payload belong to each entry.
-func payloadSizes(ents []pb.Entry, total int64) ([]int64, error) {
+func payloadSizes(ents []raftdata.Entry, total int64) ([]int64, error) {
 	sizes := make([]int64, len(ents))
 	var sum int64
 	for i := range ents {
-		if ents[i].Type != pb.EntryNormal || len(ents[i].Data) == 0 {
+		if ents[i].Type != raftdata.EntryNormal || len(ents[i].Data) == 0 {
 			continue
 		}
 		e, d, err := store.EntryOf(ents[i])

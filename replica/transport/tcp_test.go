@@ -9,11 +9,10 @@ import (
 	"sync"
 	"testing"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // TestDelivery sends all kinds of traffic and looks at what arrives: equal, and in order per group.
@@ -257,7 +256,7 @@ func TestBacklog(t *testing.T) {
 	}
 	votes := func() (votes, apps int) {
 		for _, m := range b.received() {
-			if m.Raft.Type == pb.MsgVote {
+			if m.Raft.Type == raftdata.MsgVote {
 				votes++
 			} else {
 				apps++

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"io"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/raftdata"
 )
 
 // NoNode is the sender of a call that comes from a node without a number: one that wants to join.
@@ -38,8 +37,8 @@ func (e *RemoteError) Error() string { return fmt.Sprintf("node %d: %s", e.Node,
 // Message is one raft message of one group between two brokers.
 type Message struct {
 	Group   kafkaproto.PartitionID
-	Raft    pb.Message // From and To are replica ids; entries carry descriptors
-	Payload Payload    // of a MsgApp with data entries; nil otherwise
+	Raft    raftdata.Message // From and To are replica ids; entries carry descriptors
+	Payload Payload          // of a MsgApp with data entries; nil otherwise
 
 	lease lease
 }

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -160,8 +160,8 @@ func attack(t *testing.T, tr *transport.TCP, victim *Node) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	for _, p := range victim.engine.All() {
-		for _, kind := range []pb.MessageType{pb.MsgVote, pb.MsgApp, pb.MsgHeartbeat, pb.MsgTimeoutNow} {
-			tr.Send(one, transport.Message{Group: p.ID(), Raft: pb.Message{Type: kind, From: 2, To: 1, Term: 1000,
+		for _, kind := range []raftdata.MessageType{raftdata.MsgVote, raftdata.MsgApp, raftdata.MsgHeartbeat, raftdata.MsgTimeoutNow} {
+			tr.Send(one, transport.Message{Group: p.ID(), Raft: raftdata.Message{Type: kind, From: 2, To: 1, Term: 1000,
 				Index: 1 << 40, LogTerm: 999, Context: []byte("CampaignTransfer")}})
 		}
 	}

@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/liveness"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -28,19 +28,19 @@ type voters struct {
 
 func (v *voters) Send(to kafkaproto.NodeID, m transport.Message) {
 	m.Drop()
-	a := pb.Message{From: m.Raft.To, To: m.Raft.From, Term: m.Raft.Term}
+	a := raftdata.Message{From: m.Raft.To, To: m.Raft.From, Term: m.Raft.Term}
 	switch m.Raft.Type {
-	case pb.MsgPreVote:
-		a.Type = pb.MsgPreVoteResp
-	case pb.MsgVote:
-		a.Type = pb.MsgVoteResp
-	case pb.MsgHeartbeat:
-		a.Type, a.Context = pb.MsgHeartbeatResp, m.Raft.Context
-	case pb.MsgApp:
+	case raftdata.MsgPreVote:
+		a.Type = raftdata.MsgPreVoteResp
+	case raftdata.MsgVote:
+		a.Type = raftdata.MsgVoteResp
+	case raftdata.MsgHeartbeat:
+		a.Type, a.Context = raftdata.MsgHeartbeatResp, m.Raft.Context
+	case raftdata.MsgApp:
 		if v.full.Load() {
 			return
 		}
-		a.Type, a.Index = pb.MsgAppResp, m.Raft.Index+uint64(len(m.Raft.Entries))
+		a.Type, a.Index = raftdata.MsgAppResp, m.Raft.Index+uint64(len(m.Raft.Entries))
 	default:
 		return
 	}
@@ -129,7 +129,7 @@ func produceDuringElection(t *testing.T, timestamps batch.TimestampType) {
 	<-done
 	// The replica here hears of a new leader before the brokers tell each other.
 	o.leaders[id] = liveness.Leader{Node: 9, Term: 1, Live: true}
-	r.broker.Engine.Raft(8, []transport.Message{{Group: id, Raft: pb.Message{Type: pb.MsgHeartbeat, From: 2, To: 1, Term: 50}}})
+	r.broker.Engine.Raft(8, []transport.Message{{Group: id, Raft: raftdata.Message{Type: raftdata.MsgHeartbeat, From: 2, To: 1, Term: 50}}})
 	for r.broker.leads(id) {
 		time.Sleep(time.Millisecond)
 	}

@@ -6,9 +6,8 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -54,7 +53,7 @@ func (m *model) offer() {
 	to := kafkaproto.NodeID(m.random.IntN(2))
 	message := transport.Message{
 		Group: kafkaproto.PartitionID{Partition: m.appends}, Payload: sized(1 << m.random.IntN(21)),
-		Raft: pb.Message{Type: pb.MsgApp, Entries: make([]pb.Entry, 1)},
+		Raft: raftdata.Message{Type: raftdata.MsgApp, Entries: make([]raftdata.Entry, 1)},
 	}
 
 	passed := m.o.link(to).passes

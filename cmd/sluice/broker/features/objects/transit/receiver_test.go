@@ -8,9 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/remotetest"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -44,7 +43,7 @@ func (recorder) Unreachable(kafkaproto.NodeID, kafkaproto.PartitionID) {}
 func (f *follower) put(object, after uint64) reference {
 	var b transport.Bundle
 	b.Add(transport.Message{
-		Raft: pb.Message{Type: pb.MsgApp, Index: object, Entries: []pb.Entry{{Index: object + 1}}}, Payload: transport.Bytes("readable"),
+		Raft: raftdata.Message{Type: raftdata.MsgApp, Index: object, Entries: []raftdata.Entry{{Index: object + 1}}}, Payload: transport.Bytes("readable"),
 	})
 	ref := reference{Run: 7, Object: object, After: after, Offset: 3, Key: sectionKey{byte(object)}}
 	data, _ := b.Append([]byte("pad"))
