@@ -16,6 +16,8 @@
 //	binary_test.go   the number of each feature's tests on the binary, by ratchet
 //	generics_test.go no methods on generic types that every importer would compile again
 //
+// raft_imports_test.go confines the Raft library to its packages, and raft_pointers_test.go rejects a comparison of its pointer fields.
+//
 // What broke a soft rule before the rule was there stands in testdata/ratchet.txt with its size: it
 // may shrink and not grow. `make generate` writes that list anew; a reviewer sees what was added.
 //
