@@ -2,10 +2,12 @@ package keystore
 
 import (
 	"bytes"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -26,6 +28,9 @@ func jksPassword(password string) ([]byte, error) {
 	return encoded, nil
 }
 
+// jksDigestSalt follows the password in the digest that ends a file.
+const jksDigestSalt = "Mighty Aphrodite"
+
 // openJKS skips the integrity check if there is no password, as Java does.
 func openJKS(data []byte, password, setting string) (jks.KeyStore, error) {
 	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
@@ -33,15 +38,21 @@ func openJKS(data []byte, password, setting string) (jks.KeyStore, error) {
 	if err != nil {
 		return store, err
 	}
-	// Load reads all entries before it compares the digest. It has no error value for a mismatch.
-	switch err := store.Load(bytes.NewReader(data), encoded); {
+
+	file := bytes.NewReader(data)
+	switch err := store.Load(file, encoded); {
 	case err == nil:
-	case !strings.Contains(err.Error(), "invalid digest"):
+		return store, nil
+	case !strings.Contains(err.Error(), "invalid digest"): // The library has no error value for a mismatch.
 		return store, fmt.Errorf("invalid JKS file: %w", err)
 	case password != "":
 		return store, fmt.Errorf("%s is wrong, or the file is corrupt", setting)
 	}
-	return store, nil
+
+	// The library cannot skip the check, so it gets the entries with their digest under the empty password.
+	entries := data[:len(data)-file.Len()-sha1.Size]
+	digest := sha1.Sum(slices.Concat([]byte(jksDigestSalt), entries))
+	return store, store.Load(bytes.NewReader(slices.Concat(entries, digest[:])), nil)
 }
 
 func jksPairs(data []byte, storePassword, keyPassword string) ([]tls.Certificate, error) {

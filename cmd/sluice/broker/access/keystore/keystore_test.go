@@ -81,6 +81,17 @@ func TestKeystoreFormats(t *testing.T) {
 	}
 }
 
+// A shell that writes a secret to a file can append a line break, which Java ignores.
+func TestJKSWithoutAPasswordMayHaveTrailingBytes(t *testing.T) {
+	data, err := os.ReadFile("testdata/trust.jks")
+	wantError(t, err, "")
+	store, err := openJKS(append(data, '\n'), "", "ssl.truststore.password")
+	wantError(t, err, "")
+	if got := store.Aliases(); len(got) != 1 {
+		t.Errorf("the entries are %v, want one", got)
+	}
+}
+
 func TestTruststoreFormats(t *testing.T) {
 	for _, c := range []struct{ file, password, trusted, err string }{
 		{"trust.jks", "store-pass", "ca", ""},
