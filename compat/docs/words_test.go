@@ -8,20 +8,21 @@ import (
 	"testing"
 )
 
-// The limits of one page that is written for users, and of all those pages.
+// The limits of one page that is written for users, of all those pages, and of all pages for contributors.
 const (
-	maxGuideWords     = 2_000
-	maxReferenceWords = 2_500
-	maxTotalWords     = 70_000
+	maxGuideWords        = 2_000
+	maxReferenceWords    = 2_500
+	maxTotalWords        = 70_000
+	maxContributingWords = 35_000
 )
 
-// TestWordBudget counts each page's words as wc -w does. It leaves out the contributors' pages, the four references that
+// TestWordBudget counts each page's words as wc -w does. Of the users' pages, it leaves out the four references that
 // list every command, setting, metric and health problem, and the generated parts of other pages.
 func TestWordBudget(t *testing.T) {
-	exempt := regexp.MustCompile(`^(contributing/|reference/(commands|settings|metrics|health)\.md$)`)
+	exempt := regexp.MustCompile(`^reference/(commands|settings|metrics|health)\.md$`)
 	generated := regexp.MustCompile(`(?s)<!-- begin .*?<!-- end .*?-->`)
 
-	total := 0
+	total, contributing := 0, 0
 	for _, d := range documents(t) {
 		page, ok := strings.CutPrefix(d, filepath.Join(root, "docs")+"/")
 		if !ok || exempt.MatchString(page) {
@@ -31,6 +32,11 @@ func TestWordBudget(t *testing.T) {
 		text, err := os.ReadFile(d)
 		if err != nil {
 			t.Fatal(err)
+		}
+
+		if strings.HasPrefix(page, "contributing/") {
+			contributing += len(strings.Fields(string(text)))
+			continue
 		}
 
 		limit := maxGuideWords
@@ -46,9 +52,13 @@ func TestWordBudget(t *testing.T) {
 		total += words
 	}
 
-	t.Logf("%5d in all", total)
+	t.Logf("%5d in all, and %d for contributors", total, contributing)
 	if total == 0 || total >= maxTotalWords {
-		t.Errorf("the pages have %d words, want fewer than %d; keep each limit and its effect, and move its rule to docs/contributing",
+		t.Errorf("the users' pages have %d words, want fewer than %d; keep each limit and its effect, and state it only once",
 			total, maxTotalWords)
+	}
+	if contributing == 0 || contributing > maxContributingWords {
+		t.Errorf("docs/contributing has %d words, want at most %d; keep reasons and methods, and delete what restates the code",
+			contributing, maxContributingWords)
 	}
 }
