@@ -11,6 +11,7 @@
 //	share      queues: share partitions, and their state on coord
 //	acl        ACLs and their evaluation
 //	quota      client quotas and their precedence
+//	usage      the memory that each user's groups, offsets and sessions take
 //
 // Imports go left only: config, placement <- meta <- quorum <- balancer, coord <- group.
 //

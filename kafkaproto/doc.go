@@ -1,31 +1,38 @@
-// Package kafkaproto is the wire: the names, numbers and errors of Kafka's protocol that every
-// layer above shares. It imports nothing of ours.
+// Package kafkaproto has the names, numbers and errors of Kafka's protocol. It imports nothing of Sluice. Its folder is the
+// lowest layer, so it also has the utilities and the test support that all other layers share.
 //
-//	kafkaproto           ids, error classes
-//	kafkaproto/ask       FindRecords and its client: lookup by key, id or offset
-//	kafkaproto/batch     record batch v2: view, check, patch, build, compress
-//	kafkaproto/capacity  how full the limits are that fill over time
-//	kafkaproto/clock     time as an interface
-//	kafkaproto/coverage  checks that a list of groups or transactions is complete
-//	kafkaproto/feature   the feature level, which gates disk and peer formats
-//	kafkaproto/history   stored positions in a log that may have lost records
-//	kafkaproto/isolate   whole brokers in virtual time, for tests
-//	kafkaproto/jobs      failures and retries of background jobs
-//	kafkaproto/memory    the memory budget for decoding and decompression
-//	kafkaproto/mirrors   the Mirrors API and its client
-//	kafkaproto/network   lets a test replace TCP
-//	kafkaproto/phases    protocol additions for two-phase commit (KIP-939)
-//	kafkaproto/ports     free ports for tests
-//	kafkaproto/seen      partition reassignments conditional on the observed replicas
-//	kafkaproto/remotestorage  the RemoteStorage API
-//	kafkaproto/restore   the RestoreCluster API
-//	kafkaproto/server    listeners and connections
-//	kafkaproto/spelling  the edit distance of names
-//	kafkaproto/task      goroutines with an owner
-//	kafkaproto/testcert  CAs and certificates for tests
-//	kafkaproto/textfile  the text of the files that people save
-//	kafkaproto/tier      iteration counts of randomized tests
-//	kafkaproto/units     durations as users type them
+// The protocol and Sluice's additions to it:
+//
+//	ask            FindRecords and its client: lookup by key, id or offset
+//	batch          record batch v2: view, check, patch, build, compress
+//	coverage       checks that a list of groups or transactions is complete
+//	feature        the feature level, which gates disk and peer formats
+//	history        stored positions in a log that may have lost records
+//	mirrors        the Mirrors API and its client
+//	phases         protocol additions for two-phase commit (KIP-939)
+//	remotestorage  the RemoteStorage API
+//	restore        the RestoreCluster API
+//	seen           partition reassignments conditional on the observed replicas
+//	server         listeners and connections
+//
+// Utilities:
+//
+//	capacity       how full the limits are that fill over time
+//	clock          time as an interface
+//	jobs           failures and retries of background jobs
+//	memory         the memory budget for decoding and decompression
+//	network        lets a test replace TCP
+//	spelling       the edit distance of names
+//	task           goroutines with an owner
+//	textfile       the text of the files that people save
+//	units          durations as users type them
+//
+// Test support:
+//
+//	isolate        whole brokers in virtual time
+//	ports          free ports
+//	testcert       CAs and certificates
+//	tier           iteration counts of randomized tests
 //
 // Invariants:
 //

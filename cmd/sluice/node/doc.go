@@ -8,9 +8,9 @@
 // A stop transfers leadership while clients are still served, fails the requests that wait in a coordinator, lets the
 // server send its remaining responses, and then closes the assembly.
 //
-// Invariants (N1 and N2 are in package assembly):
+// Invariants:
 //
-//	N3  Stop is bounded by its context. The next start recovers whatever it left unfinished.
+//	N1  Stop is bounded by its context. The next start recovers whatever it left unfinished.
 //
 // Goroutines: those of the parts; Node.Stop stops and waits for all of them.
 package node
