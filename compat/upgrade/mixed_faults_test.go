@@ -99,7 +99,8 @@ func (f *fleet) wantConfirmedEnd(leader int, topic string, want int64) {
 	}
 }
 
-// wantSnapshotSent reassigns a single-replica partition. It has more than 16 MiB, so the new replica receives a snapshot.
+// wantSnapshotSent reassigns a single-replica partition. The new replica receives a snapshot, because the partition has
+// more than 16 MiB and its voter stays during the first of the two reassignments.
 func (f *fleet) wantSnapshotSent(from, to int) {
 	f.T.Helper()
 	topic := fmt.Sprint("from-", from)
@@ -115,6 +116,7 @@ func (f *fleet) wantSnapshotSent(from, to int) {
 
 	f.Sluice("bench produce --records 20 --record-size 900000 " + topic)
 	want := f.Sluice("consume -e " + topic)
+	f.Sluice(fmt.Sprintf("partition move %s/0 --to %d,%d --wait", topic, from, to))
 	f.Sluice(fmt.Sprintf("partition move %s/0 --to %d --wait", topic, to))
 	if got := f.Sluice("consume -e " + topic); got != want || len(got) < 16<<20 {
 		f.T.Fatalf("%s has %d bytes after the reassignment, which differ from the %d before", topic, len(got), len(want))
