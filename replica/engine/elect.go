@@ -65,16 +65,16 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 			fates <- fate{i, kerr.NotLeaderForPartition}
 		}
 	}
-	for range all {
-		select {
-		case f := <-fates:
-			errs[f.at] = f.err
-		case <-ctx.Done():
-			return errs
-		case <-e.tasks.ctx.Done(): // closed: nobody answers any more
-			return errs
+	e.tasks.Run(ctx, func(ctx context.Context) { // A closed engine reports no results.
+		for range all {
+			select {
+			case f := <-fates:
+				errs[f.at] = f.err
+			case <-ctx.Done():
+				return
+			}
 		}
-	}
+	})
 	return errs
 }
 

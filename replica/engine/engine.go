@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -90,7 +91,7 @@ type Engine struct {
 	transport    Sender
 	detour       atomic.Pointer[Detour]
 	files        Opener
-	tasks        tasks // fetches of files
+	tasks        *task.Group // what takes longer than a step of a group
 	onLeadership func(*Partition, Leadership)
 	onPlaced     func(*Partition, []Replica)
 	mayRemove    func(*Partition, kafkaproto.NodeID, bool) bool
@@ -137,7 +138,7 @@ func New(o Options) *Engine {
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)
 	e.mu.byID = make(map[kafkaproto.PartitionID]*Partition)
-	e.tasks.ctx, e.tasks.cancel = context.WithCancel(context.Background())
+	e.tasks = task.NewGroup(e.clock, nil)
 	if o.Manual {
 		e.sched.postponed = new(postponed)
 	}

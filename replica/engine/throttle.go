@@ -1,12 +1,14 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -180,16 +182,10 @@ func sizeOf(m *transport.Message) int64 {
 func (e *Engine) await(ctx context.Context, pass func() bool, alive func()) error {
 	for !pass() {
 		alive()
-		over := make(chan struct{})
-		timer := e.clock.AfterFunc(tickEvery, func() { close(over) })
-		select {
-		case <-over:
-		case <-ctx.Done():
-			timer.Stop()
-			return context.Cause(ctx)
-		case <-e.tasks.ctx.Done():
-			timer.Stop()
-			return errShut
+		elapsed := false
+		e.tasks.Run(ctx, func(ctx context.Context) { elapsed = task.Pause(e.clock, tickEvery, ctx.Done()) })
+		if !elapsed {
+			return cmp.Or(context.Cause(ctx), errShut)
 		}
 	}
 	return nil
