@@ -68,7 +68,7 @@
 //	    disks and totals permit. No copy for a measure of L2 makes the leaders of a topic less even.
 //	    After that, no broker writes, and then none serves, more than 1.2 times the mean of the lasting rates.
 //	    A move for one of these three leaves no broker further out of tolerance in a measure of L2, and
-//	    harms no earlier one of the three. So plans still end, and release 0.9, which knows only L2, finds nothing to undo.
+//	    harms no earlier one of the three. So plans still end.
 //	L8  A topic or the traffic causes a copy only if no change of leader helps and no earlier reassignment is under way.
 //	    An idle topic causes none. With a SmallRate, nothing is copied for balance to a saturated disk, nor from one until
 //	    it has been saturated for saturationPatience.

@@ -19,8 +19,8 @@ import (
 //
 // Raft's heartbeats therefore run for as long as an append, a response or the commit index may have been lost.
 //
-// Raft ignores the Commit field of responses. It is zero if the follower has ticks, or runs a release before 0.9. Such a
-// follower campaigns unless it receives heartbeats, so its leader sends them for quietAfter ticks after each write.
+// Raft ignores the Commit field of responses. It is zero if the follower has ticks. Such a follower campaigns unless it
+// receives heartbeats, so its leader sends them for quietAfter ticks after each write.
 // Any other event, such as a vote, a rejection or a call, also gives the group that many ticks.
 
 // Wake gives a quiet group ticks again: a replica may lag, or the leader must find out whether it still

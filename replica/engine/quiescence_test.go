@@ -82,7 +82,7 @@ func TestWriteLeavesFollowersQuiescent(t *testing.T) {
 	})
 }
 
-// A follower of release 0.8 has ticks for a second after each append, and reports no commit index.
+// A follower that has ticks reports no commit index.
 func TestFollowerWithTicksGetsHeartbeats(t *testing.T) {
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 		writeUntilCalm(t, f, p)
