@@ -30,10 +30,10 @@ type Election struct {
 	To        kafkaproto.NodeID
 }
 
-// handover is a request that the replica on a broker lead. It awaits its turn while it has neither a successor nor an error.
+// handover is a request that one of some brokers lead. It awaits its turn while it has neither a successor nor an error.
 type handover struct {
 	reason    leadership.Reason
-	node      kafkaproto.NodeID
+	nodes     []kafkaproto.NodeID
 	successor uint64
 	until     int // the tick by which Raft has abandoned the transfer
 	err       error
@@ -80,7 +80,7 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 
 // transferWhenCaughtUp is handTo, with retries while the replica is catching up or no leader is known.
 func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.NodeID, retries int, fn func(error)) {
-	r.handTo(n, leadership.Election, func(err error) {
+	r.handTo([]kafkaproto.NodeID{n}, leadership.Election, func(err error) {
 		// The automatic return to the preferred leader waits for the same replica, and may come first.
 		deposed := errors.Is(err, kerr.NotLeaderForPartition)
 		leader := r.lead.Load().Leader
@@ -107,18 +107,18 @@ func (r *replicated) transferWhenCaughtUp(ctx context.Context, n kafkaproto.Node
 	})
 }
 
-// Transfer starts a leadership transfer away from a failed link, and does not wait for it.
-func (e *Engine) Transfer(id kafkaproto.PartitionID, to kafkaproto.NodeID) {
+// Transfer starts a leadership transfer away from a failed link, to the first of some brokers that can lead. It does not wait.
+func (e *Engine) Transfer(id kafkaproto.PartitionID, to ...kafkaproto.NodeID) {
 	if r := e.group(id); r != nil {
 		r.handTo(to, leadership.FailedLink, func(error) {})
 	}
 }
 
-// handTo requests a transfer to the replica on a broker. It calls fn with the result and without locks, unless the partition
+// handTo requests a transfer to one of some brokers. It calls fn with the result and without locks, unless the partition
 // goes out of service.
-func (r *replicated) handTo(n kafkaproto.NodeID, reason leadership.Reason, fn func(error)) {
+func (r *replicated) handTo(nodes []kafkaproto.NodeID, reason leadership.Reason, fn func(error)) {
 	r.do(func(g *group.Group) {
-		r.handovers = append(r.handovers, handover{reason: reason, node: n, fn: fn})
+		r.handovers = append(r.handovers, handover{reason: reason, nodes: nodes, fn: fn})
 		if g.Transferring() { // The request shares the turn of that transfer.
 			r.answerRequests()
 		}

@@ -27,7 +27,7 @@ type tenure struct {
 	trailed  bool // the awaited turn is for a slow disk, which may have caught up for a moment by then
 }
 
-// facts are those of a leader. request is nil, or names a successor.
+// facts are those of a leader. request is nil, or names the possible successors.
 func (r *replicated) facts(request *handover) *leadership.Facts {
 	e := r.e
 	f := &leadership.Facts{
@@ -52,7 +52,7 @@ func (r *replicated) facts(request *handover) *leadership.Facts {
 		f.Position = len(r.target)
 	}
 	if request != nil {
-		f.Request, f.RequestedNode = request.reason, request.node
+		f.Request, f.RequestedNodes = request.reason, request.nodes
 	}
 
 	if f.NeedsReplicas() {

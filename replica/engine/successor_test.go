@@ -162,6 +162,14 @@ func TestSuccessors(t *testing.T) {
 	}
 }
 
+func TestFailedLinkSkipsABrokerThatCannotLead(t *testing.T) {
+	withSuccession(t, func(s *succession) {
+		flaws["lagging"](s)
+		s.e.Transfer(s.p.ID(), 2, 3)
+		s.expect(3)
+	})
+}
+
 // A leader whose followers are no faster gains nothing by a transfer.
 func TestSlowLeaderStaysUnlessItTrailsTheCommit(t *testing.T) {
 	withSuccession(t, func(s *succession) {

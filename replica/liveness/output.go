@@ -49,10 +49,10 @@ type RelayChange struct {
 	Alive bool
 }
 
-// Transfer asks this broker to transfer the leadership of a group.
+// Transfer asks this broker to transfer the leadership of a group to the first of some brokers that can lead.
 type Transfer struct {
 	Group kafkaproto.PartitionID
-	To    kafkaproto.NodeID
+	To    []kafkaproto.NodeID
 }
 
 // FullChange says that a peer's disk has no room for records any more, or has again.

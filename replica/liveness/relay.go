@@ -1,6 +1,7 @@
 package liveness
 
 import (
+	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -174,9 +175,9 @@ func (m *Machine) setRelayed(p *peer, relayed bool) {
 	p.relayed = relayed
 }
 
-// leaveDetour offers a new leader for each urgent group of a broker with a failed link, and the driver transfers the
+// leaveDetour offers new leaders for each urgent group of a broker with a failed link, and the driver transfers the
 // controller's. The controller must reach every live broker, or that broker would get no metadata and be fenced. The
-// target reports no failed link, so it keeps the group.
+// targets report no failed link, so each would keep the group.
 func (m *Machine) leaveDetour(now time.Time) {
 	d := &m.detour
 	failed := false
@@ -194,7 +195,7 @@ func (m *Machine) leaveDetour(now time.Time) {
 		return
 	}
 	d.nextTry = now.Add(transferEvery)
-	d.attempts++ // a voter that lags must not block the others
+	d.attempts++ // a voter that is chosen and fails to take over must not block the others
 	for _, e := range m.self.led {
 		voters, urgent := m.cfg.Replicas.Voters(e.group)
 		if !urgent {
@@ -207,7 +208,8 @@ func (m *Machine) leaveDetour(now time.Time) {
 			}
 		}
 		if len(targets) > 0 {
-			m.out.Transfers = append(m.out.Transfers, Transfer{Group: e.group, To: targets[d.attempts%len(targets)]})
+			first := d.attempts % len(targets)
+			m.out.Transfers = append(m.out.Transfers, Transfer{Group: e.group, To: slices.Concat(targets[first:], targets[:first])})
 		}
 	}
 }

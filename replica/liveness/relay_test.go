@@ -72,14 +72,18 @@ func oneLinkDown(t *testing.T, b *brokers, x, y kafkaproto.NodeID, both bool) {
 		}
 	}
 	out := b.took(x)
-	if len(out.Transfers) == 0 || out.Transfers[0].Group != metadataGroup || out.Transfers[0].To == x || out.Transfers[0].To == y {
+	if len(out.Transfers) == 0 || out.Transfers[0].Group != metadataGroup {
 		t.Fatalf("transfers of %d: %+v", x, out.Transfers)
+	}
+	others := slices.DeleteFunc(slices.Clone(b.ids), func(n kafkaproto.NodeID) bool { return n == x || n == y })
+	if offered := out.Transfers[0].To; !slices.Equal(slices.Sorted(slices.Values(offered)), others) {
+		t.Fatalf("%d offers %v, want all of %v", x, offered, others)
 	}
 	if !slices.Contains(out.Wakes, Wake{Group: metadataGroup, Node: y, Why: LinkWake}) {
 		t.Errorf("the controller stayed quiescent: %+v", out.Wakes)
 	}
 	b.m[x].Resign(b.now, metadataGroup, 1)
-	b.m[out.Transfers[0].To].Lead(b.now, metadataGroup, 2, b.ids)
+	b.m[out.Transfers[0].To[0]].Lead(b.now, metadataGroup, 2, b.ids)
 	b.took(y)
 	b.wantAllAlive(12 * time.Second)
 	for _, id := range b.ids {
@@ -92,6 +96,21 @@ func oneLinkDown(t *testing.T, b *brokers, x, y kafkaproto.NodeID, both bool) {
 	b.wantAllAlive(300 * ms)
 	if _, relayed := b.m[x].Relay(b.now, y); relayed || !b.m[x].Up(y) || !b.m[y].Up(x) {
 		t.Error("the link is still down")
+	}
+}
+
+func TestEachOfferedLeaderComesFirstInTurn(t *testing.T) {
+	b := newRelaying(t, 5)
+	b.m[1].Lead(b.now, metadataGroup, 1, b.ids)
+	b.cut = map[way]bool{{1, 2}: true, {2, 1}: true}
+	b.run(4*time.Second + 2*transferEvery)
+
+	first := map[kafkaproto.NodeID]bool{}
+	for _, transfer := range b.took(1).Transfers {
+		first[transfer.To[0]] = true
+	}
+	if len(first) != 3 {
+		t.Errorf("%v came first, want 3, 4 and 5", first)
 	}
 }
 

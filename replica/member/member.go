@@ -205,8 +205,8 @@ func (m *Member) handOn(out *liveness.Output) {
 		if !m.engine.Managed(t.Group) {
 			continue // a coordinator works through a relay, and would return to its preferred leader
 		}
-		m.log.Info("transferring the controller to a broker without a failed link", "node", t.To)
-		m.engine.Transfer(t.Group, t.To)
+		m.log.Info("transferring the controller to a broker without a failed link", "candidates", t.To)
+		m.engine.Transfer(t.Group, t.To...)
 	}
 	if m.mu.noQuorum.due(out, m.o.Clock.Steady()) {
 		m.log.Warn("cannot reach a majority of the brokers; partitions may be unavailable; check the brokers and the network")

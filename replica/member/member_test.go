@@ -145,7 +145,7 @@ func TestOnlyControllerLeavesFailedLink(t *testing.T) {
 	transfer := func(id kafkaproto.PartitionID, from, to *broker) {
 		from.member.mu.Lock()
 		defer from.member.mu.Unlock()
-		from.member.handOn(&liveness.Output{Transfers: []liveness.Transfer{{Group: id, To: to.node}}})
+		from.member.handOn(&liveness.Output{Transfers: []liveness.Transfer{{Group: id, To: []kafkaproto.NodeID{to.node}}}})
 	}
 
 	from, to := open(metadata)

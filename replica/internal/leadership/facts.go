@@ -9,9 +9,9 @@ type Facts struct {
 	// Offline means that its log cannot be used.
 	Offline bool
 
-	// Request is Election or FailedLink if the broker RequestedNode is to lead.
-	Request       Reason
-	RequestedNode kafkaproto.NodeID
+	// Request is Election or FailedLink if one of RequestedNodes is to lead. The first that can is chosen.
+	Request        Reason
+	RequestedNodes []kafkaproto.NodeID
 	// Stopping means that this broker's shutdown has asked for a transfer.
 	Stopping bool
 

@@ -11,7 +11,7 @@ import (
 
 // healthy returns the facts of a leader that is the last of three replicas, and has no reason to give way.
 func healthy() *Facts {
-	f := &Facts{Ready: true, Placed: true, Rebalances: true, Position: 2, Voters: 3, RequestedNode: 2}
+	f := &Facts{Ready: true, Placed: true, Rebalances: true, Position: 2, Voters: 3, RequestedNodes: []kafkaproto.NodeID{2}}
 	for id := uint64(2); id <= 3; id++ {
 		f.Replicas = append(f.Replicas, Replica{
 			ID: id, Node: kafkaproto.NodeID(id), Voter: true, Match: 10, CaughtUp: true, InSync: true, Active: true, Up: true,
@@ -104,6 +104,21 @@ func TestBestSuccessor(t *testing.T) {
 	}
 }
 
+func TestFirstRequestedBrokerThatCanLeadSucceeds(t *testing.T) {
+	f := healthy()
+	f.Request = FailedLink
+	f.RequestedNodes = []kafkaproto.NodeID{9, 3, 2} // Broker 9 has no replica.
+
+	for _, want := range []uint64{3, 2, 0} {
+		if got := Decide(f).Successor; got != want {
+			t.Fatalf("the successor is %d, want %d", got, want)
+		}
+		if want != 0 {
+			f.Replicas[want-2].CaughtUp = false
+		}
+	}
+}
+
 func TestStarvedLeaderResignsOnlyIfTheMedianVoterRuns(t *testing.T) {
 	for name, change := range map[string]func(*Facts){
 		"unknown":      func(f *Facts) { f.Replicas[0].Up = false },
@@ -127,7 +142,7 @@ func TestDecisionsKeepTheInvariants(t *testing.T) {
 		f := rapid.Make[Facts]().Draw(t, "facts")
 		f.Position = rapid.IntRange(0, len(f.Replicas)).Draw(t, "position")
 		f.Request = rapid.SampledFrom([]Reason{"", Election, FailedLink}).Draw(t, "request")
-		f.RequestedNode = 1
+		f.RequestedNodes = []kafkaproto.NodeID{2, 1}
 		for i := range f.Replicas {
 			f.Replicas[i].ID, f.Replicas[i].Node = uint64(i+1), kafkaproto.NodeID(i+1)
 		}

@@ -87,8 +87,8 @@ func bestWithSpace(f *Facts) *Replica {
 	return nil
 }
 
-// requested returns the replica that a request names.
-func requested(f *Facts) *Replica { return first(f.onRequestedNode(), atOnce) }
+// requested returns the first replica that a request names and that can take over at once.
+func requested(f *Facts) *Replica { return f.firstRequested(atOnce) }
 
 // firstProven returns the first replica of a broker that keeps up. A transfer blocks writes for several syncs of the successor.
 func firstProven(f *Facts) *Replica { return first(f.Replicas, silent) }
@@ -96,12 +96,14 @@ func firstProven(f *Facts) *Replica { return first(f.Replicas, silent) }
 // firstAhead is firstProven among the replicas that are preferred to the leader.
 func firstAhead(f *Facts) *Replica { return first(f.Replicas[:f.ahead()], silent) }
 
-func (f *Facts) onRequestedNode() []Replica {
-	i := slices.IndexFunc(f.Replicas, func(r Replica) bool { return r.Node == f.RequestedNode })
-	if i < 0 {
-		return nil
+func (f *Facts) firstRequested(tolerated obstacles) *Replica {
+	for _, node := range f.RequestedNodes {
+		i := slices.IndexFunc(f.Replicas, func(r Replica) bool { return r.Node == node })
+		if i >= 0 && f.Replicas[i].canLead(tolerated) {
+			return &f.Replicas[i]
+		}
 	}
-	return f.Replicas[i : i+1]
+	return nil
 }
 
 // ahead returns the number of replicas to which the leader should return the leadership.
@@ -132,7 +134,7 @@ func (f *Facts) othersCanElect(spare int) bool {
 
 // RequestedIsCatchingUp reports whether a request that Decide has not granted may succeed shortly.
 func (f *Facts) RequestedIsCatchingUp() bool {
-	r := first(f.onRequestedNode(), atOnce|lagging)
+	r := f.firstRequested(atOnce | lagging)
 	return r != nil && r.InSync
 }
 
