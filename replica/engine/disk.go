@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -127,6 +128,10 @@ func (l *groupLock) Unlock() {
 // on such a disk would not survive either. If a write hangs although the disk probe succeeds, it gives quiescent followers
 // the ticks for an election, because the leader table still shows this leader as live.
 func (r *replicated) sendWhileBlocked(missed int) {
+	if missed == blockedTicks {
+		r.wokePeers.Store(false)
+	}
+
 	lead := r.lead.Load()
 	if !lead.Leading || missed%blockedTicks != 0 || r.e.disk.stalled.Load() {
 		return
@@ -146,6 +151,9 @@ func (r *replicated) sendWhileBlocked(missed int) {
 	}
 
 	for _, peer := range *r.peers.Load() {
+		if m.Reject && !r.wokePeers.Swap(true) {
+			r.e.turns.count(leadership.WriteHung)
+		}
 		m.To = peer.ID
 		r.e.transport.Send(peer.Node, transport.Message{Group: r.p.id, Raft: m})
 	}

@@ -5,7 +5,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/raftdata"
 	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/internal/leadership"
 )
 
 // TestHungWriteEndsQuiescence blocks one write of a leader whose broker stays alive, and whose followers have no ticks.
@@ -57,6 +60,9 @@ func TestHungWriteEndsQuiescence(t *testing.T) {
 				if resigned := !p.Leadership().Leading && f.brokers[0].stranded.Load() > 0; resigned != c.replaced {
 					t.Errorf("the leader has sent its clients away: %t, want %t", resigned, c.replaced)
 				}
+				if n := f.transfers(1, leadership.WriteHung); n > 1 || (n == 1) != c.replaced {
+					t.Errorf("the hung write was counted %d times", n)
+				}
 				if c.replaced && !t.Failed() {
 					mustCommit(t, f.leader(1), "meanwhile")
 				}
@@ -69,4 +75,37 @@ func TestHungWriteEndsQuiescence(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The followers are never woken here, so one leadership outlasts two hung writes.
+func TestEachHungWriteIsCountedOnce(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		f.intercept(func(_ kafkaproto.NodeID, m *raftdata.Message) bool {
+			return m.From == 10 && m.Type == raftdata.MsgAppResp
+		})
+
+		for want := uint64(1); want <= 2; want++ {
+			writeUntilCalm(t, f, p)
+			release := make(chan struct{})
+			f.brokers[0].fs.(*vfs.ErrFS).Hook(func(op vfs.Op, _ string) error {
+				if op&(vfs.OpSync|vfs.OpSyncFS) != 0 {
+					<-release
+				}
+				return nil
+			})
+			appendOne(t, p, "blocked")
+
+			r := p.rep.Load()
+			r.mu.Lock()
+			time.Sleep(20 * time.Second)
+			close(release)
+			r.mu.Unlock()
+
+			if got := f.transfers(1, leadership.WriteHung); got != want {
+				t.Errorf("%d hung writes were counted as %d", want, got)
+			}
+			time.Sleep(time.Minute)
+			f.leader(2, 3)
+		}
+	})
 }

@@ -61,6 +61,7 @@ type replicated struct {
 
 	reassignment atomic.Pointer[reassignment] // nil in a managed group
 	resigned     atomic.Bool                  // lead was changed while the group was blocked
+	wokePeers    atomic.Bool                  // the write that blocks the group was counted as leadership.WriteHung
 	leftSlowDisk atomic.Bool                  // it is the preferred leader, and a slow disk has ended its last leadership
 	ranked       atomic.Bool                  // Spec.Ranked
 	detoured     atomic.Bool                  // Spec.Detour

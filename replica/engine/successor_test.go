@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -48,6 +49,11 @@ func (s *succession) expect(want kafkaproto.NodeID) {
 	if got := kafkaproto.NodeID(s.chosen.Load()); got != want {
 		s.t.Errorf("broker %d was told to lead, want %d", got, want)
 	}
+}
+
+// transfers returns how often the leaders on a broker have begun to give way for a reason.
+func (f *fabric) transfers(n kafkaproto.NodeID, reason leadership.Reason) uint64 {
+	return maps.Collect(f.brokers[n-1].engine.Transfers())[string(reason)]
 }
 
 // slowDown makes each sync of a broker take a second.

@@ -1,8 +1,14 @@
-// Package leadership decides when the leader of a partition gives way, and to whom. The table in rules.go has every reason.
+// Package leadership decides when the leader of a partition gives way, and to whom. The table in rules.go has the reasons.
 //
 //	the engine collects Facts ──► Decide ──► Decision ──► the engine carries it out, a transfer when Turns allows it
 //
 // Raft itself ends a leadership that has lost its majority or meets a later term. That needs no decision.
+//
+// Two decisions are the engine's, because Facts need the group's lock, and a write that hangs holds it:
+//
+//   - sendWhileBlocked wakes the followers of such a leader, and they elect another. It is counted as WriteHung.
+//   - stayingVoters says whether a shutdown waits for a partition, also during an election. It chooses no successor. Unlike
+//     canLead it omits a broker that was never heard from, and includes a leaving voter, which still votes.
 //
 // Invariants:
 //

@@ -22,6 +22,9 @@ const (
 	Preferred    Reason = "preferred"
 )
 
+// WriteHung has no rule: the package's documentation says why.
+const WriteHung Reason = "write_hung"
+
 // Action is how a leader gives way.
 type Action uint8
 
@@ -44,7 +47,7 @@ type rule struct {
 	applies, unless func(*Facts) bool
 }
 
-// rules has every reason for which a leader gives way, the most urgent first.
+// rules has the reasons for which a leader gives way, the most urgent first.
 var rules = []rule{
 	// The log is corrupt or has failed, and the replica is about to stop responding.
 	{reason: Offline, action: Yield, successor: best,
@@ -111,7 +114,7 @@ func (f *Facts) NeedsReplicas() bool {
 	return f.ahead() > 0 || slices.ContainsFunc(rules, func(r rule) bool { return r.applies(f) })
 }
 
-// Reasons returns all reasons in the order of the rules.
+// Reasons returns the reasons in the order of the rules, and then WriteHung.
 func Reasons() iter.Seq[Reason] {
 	return func(yield func(Reason) bool) {
 		for _, r := range rules {
@@ -119,5 +122,6 @@ func Reasons() iter.Seq[Reason] {
 				return
 			}
 		}
+		yield(WriteHung)
 	}
 }
