@@ -185,16 +185,37 @@ func TestStarvedLeadersDoNotBothAbstain(t *testing.T) {
 	})
 }
 
-// Followers of an earlier release report only that they are full. They could not elect a successor.
-func TestLeaderStaysForFullFollowersOfAnEarlierRelease(t *testing.T) {
-	onThreeWithReserve(t, store.Tiering{}, func(t *testing.T, f *fabric, p *Partition) {
+// A broker without a reserve never reports a full disk, and may have no space for a vote. The leader keeps serving reads.
+func TestLeaderStaysForFullFollowersWithoutAReserve(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		f.same(1, 2, 3)
 		epoch := p.LeaderEpoch()
+		f.leave(0, 2, 3)
+		appendOne(t, p, "only on the leader")
+		for range 30 {
+			time.Sleep(time.Second)
+			f.beat()
+		}
+
+		if f.brokers[1].engine.Full() {
+			t.Error("a broker without a reserve reports a full disk")
+		}
+		if lead := p.Leadership(); !lead.Ready || lead.Epoch != epoch || p.HighWatermark() != p.LogEnd()-1 {
+			t.Errorf("%d of %d records are committed under %+v", p.HighWatermark(), p.LogEnd(), lead)
+		}
+	})
+}
+
+// A full broker reports no free space while it fails to measure that. It votes all the same.
+func TestFullFollowersOfUnknownSpaceElectALeader(t *testing.T) {
+	onThreeWithReserve(t, store.Tiering{}, func(t *testing.T, f *fabric, p *Partition) {
 		f.fill(2)
 		f.fill(3)
 		appendOne(t, p, "only on the leader")
 		f.reportFull(2, 3)
-		if lead := p.Leadership(); !lead.Ready || lead.Epoch != epoch || p.LogEnd() != 11 {
-			t.Errorf("the log ends at %d under %+v", p.LogEnd(), lead)
+
+		if next := f.leader(); next.HighWatermark() != 10 || next.LogEnd() != 10 {
+			t.Errorf("%d of %d records are committed, want 10 of 10", next.HighWatermark(), next.LogEnd())
 		}
 	})
 }

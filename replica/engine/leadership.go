@@ -72,7 +72,7 @@ func (r *replicated) addReplicas(f *leadership.Facts) {
 			ID: id, Node: node, Leaving: leaving, Voter: slices.Contains(conf.Voters, id), Offline: !known || r.followers.get(id).unfit,
 			Match: p.Match, CaughtUp: r.isNear(id, &p), InSync: r.isInSync(id, &p), Active: p.Active,
 			Up: e.lives(node), Down: e.isDead(node), Stopping: e.isStopping(node), Rejoining: e.rejoining.holds(node, r),
-			Full: !r.hasRoom(node), WithholdsVote: !e.canVote(node),
+			Full: !r.hasRoom(node),
 		})
 	}
 	for _, m := range r.target {

@@ -77,15 +77,6 @@ func (r *replicated) resignStarved() {
 		"high_watermark", int64(r.p.HighWatermark()), "end", int64(r.p.LogEnd()))
 }
 
-// canVote reports false for a full broker that does not report its free space. Its release holds back votes until it has
-// written its blocked entries, and it needs a leader to tell it what to delete.
-func (e *Engine) canVote(n kafkaproto.NodeID) bool {
-	e.credit.mu.Lock()
-	_, reports := e.credit.peers[n]
-	e.credit.mu.Unlock()
-	return reports || !e.isFull(n)
-}
-
 func (r *replicated) reportShortage() {
 	if r.e.onShortage != nil && r.e.Full() && r.p.evicts() {
 		r.e.onShortage()

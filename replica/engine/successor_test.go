@@ -157,8 +157,10 @@ func TestSuccessors(t *testing.T) {
 					cause.begin(s)
 					s.expect(want)
 
+					// Two full disks leave no majority for the blocked entry, so the leader resigns after its transfer has failed.
+					starves := causeName == "write_blocked" && flawName == "full"
 					for reason, n := range s.e.Transfers() {
-						if (n > 0) != (reason == causeName && want != 0) {
+						if (n > 0) != ((reason == causeName && want != 0) || (reason == "starved" && starves)) {
 							t.Errorf("%d transfers have the reason %s", n, reason)
 						}
 					}

@@ -80,6 +80,4 @@ type Replica struct {
 	Rejoining bool
 	// Full means that its disk has no space for this partition's records.
 	Full bool
-	// WithholdsVote means that its broker does not vote before it has space again.
-	WithholdsVote bool
 }

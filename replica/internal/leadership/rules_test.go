@@ -124,7 +124,6 @@ func TestStarvedLeaderResignsOnlyIfTheMedianVoterRuns(t *testing.T) {
 		"unknown":      func(f *Facts) { f.Replicas[0].Up = false },
 		"stopping":     func(f *Facts) { f.Replicas[0].Stopping = true },
 		"offline":      func(f *Facts) { f.Replicas[0].Offline = true },
-		"no vote":      func(f *Facts) { f.Replicas[0].WithholdsVote = true },
 		"a lost voter": func(f *Facts) { f.Voters++ },
 		"joint":        func(f *Facts) { f.Joint = true },
 	} {

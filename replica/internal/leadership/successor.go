@@ -123,7 +123,7 @@ func (f *Facts) othersCanElect(spare int) bool {
 	running := 0
 	for i := range f.Replicas {
 		r := &f.Replicas[i]
-		if r.canLead(leaving|full|lagging|atOnce) && r.Up && !r.WithholdsVote {
+		if r.canLead(leaving|full|lagging|atOnce) && r.Up {
 			running++
 		}
 	}
