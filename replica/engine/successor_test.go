@@ -207,6 +207,24 @@ func TestBlockedLeaderYieldsDuringAShutdown(t *testing.T) {
 	})
 }
 
+// Each attempt blocks writes, so one that has failed is not repeated at once.
+func TestFailedReturnWaitsBeforeItsRetry(t *testing.T) {
+	withSuccession(t, func(s *succession) {
+		causes["preferred"].begin(s)
+		for began := time.Now(); s.chosen.Load() == 0 && time.Since(began) < time.Minute; {
+			time.Sleep(tickEvery)
+		}
+		time.Sleep(returnTicks * tickEvery / 2)
+
+		for want := uint64(1); want <= 3; want++ {
+			if got := s.transfers(1, leadership.Preferred); got != want {
+				t.Fatalf("%d attempts, want %d", got, want)
+			}
+			time.Sleep(returnTicks * tickEvery)
+		}
+	})
+}
+
 func TestLeaderStaysWithoutACause(t *testing.T) {
 	withSuccession(t, func(s *succession) {
 		s.write()

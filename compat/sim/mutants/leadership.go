@@ -34,6 +34,8 @@ var leadershipMutants = []mutant{
 	inEngine("a slow leader gives way to slower followers", "slow_disk", "committed > r.progressOf(r.self).Match", "committed > 0",
 		"TestSlowLeaderStaysUnlessItTrailsTheCommit"),
 	inEngine("a transfer takes no turn", "leadership", "		r.e.inTurn(r)\n", "		r.carryOut(d)\n", "TestEveryTransferTakesATurn"),
+	inEngine("a failed return is retried at once", "leadership", "r.tenure.returnAt = r.ticks + returnTicks", "",
+		"TestFailedReturnWaitsBeforeItsRetry"),
 	inEngine("a hung write is counted at every tick", "disk", "!r.wokePeers.Swap(true)", "true", "TestEachHungWriteIsCountedOnce"),
 	inEngine("only the first hung write is counted", "disk", "r.wokePeers.Store(false)", "", "TestEachHungWriteIsCountedOnce"),
 }

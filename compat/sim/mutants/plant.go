@@ -26,8 +26,11 @@ func (m mutant) branch(source string, file *ast.File) (at int, code string, err 
 	}
 	offset := func(p token.Pos) int { return int(p - file.FileStart) }
 	from := strings.Index(source, m.old)
-	for _, decl := range file.Decls {
-		f, ok := decl.(*ast.FuncDecl)
+	for node := range ast.Preorder(file) { // The outermost function comes first.
+		f, ok := node.(*ast.FuncLit)
+		if decl, declared := node.(*ast.FuncDecl); declared {
+			f, ok = &ast.FuncLit{Type: decl.Type, Body: decl.Body}, true
+		}
 		if !ok || f.Body == nil || from < offset(f.Body.Lbrace) || from+len(m.old) > offset(f.Body.End()) {
 			continue
 		}

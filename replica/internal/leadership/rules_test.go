@@ -50,6 +50,91 @@ func TestMostUrgentReasonDecides(t *testing.T) {
 	}
 }
 
+// Each case takes one condition from a rule that would decide otherwise.
+func TestRulesHoldBack(t *testing.T) {
+	retryPending := func(f *Facts) { f.DiskRetryPending = true }
+	notReady := func(f *Facts) { f.Ready = false }
+
+	for _, c := range []struct {
+		reason Reason
+		when   string
+		change func(*Facts)
+	}{
+		{Offline, "with a usable log", func(f *Facts) { f.Offline = false }},
+		{Election, "without a request", func(f *Facts) { f.Request = "" }},
+		{FailedLink, "without a request", func(f *Facts) { f.Request = "" }},
+		{Starved, "before it has waited", func(f *Facts) { f.Starved, f.Starving = false, true }},
+		{Starved, "if the others cannot elect", func(f *Facts) { f.Replicas[1].Up = false }},
+		{WriteBlocked, "while writes succeed", func(f *Facts) { f.Blocked = false }},
+		{WriteBlocked, "after a recent attempt", retryPending},
+		{Shutdown, "on a running broker", func(f *Facts) { f.Stopping = false }},
+		{DiskFull, "with free space", func(f *Facts) { f.Full = false }},
+		{DiskFull, "after a recent attempt", retryPending},
+		{DiskFull, "as a new leader that will resign", starveNewLeader},
+		{DiskSlow, "on a fast disk", func(f *Facts) { f.Slow = false }},
+		{DiskSlow, "if the followers are no faster", func(f *Facts) { f.Trails = false }},
+		{DiskSlow, "after a recent attempt", retryPending},
+		{Reassignment, "before its first commit", notReady},
+		{Reassignment, "if it stays a voter", func(f *Facts) { f.Leaving = false }},
+		{Preferred, "before its first commit", notReady},
+		{Preferred, "during a reassignment", func(f *Facts) { f.Placed = false }},
+		{Preferred, "before its minimum time", func(f *Facts) { f.Settled = false }},
+		{Preferred, "if it is preferred itself", func(f *Facts) { f.Position = 0 }},
+		{Preferred, "if rebalancing is disabled", func(f *Facts) { f.Rebalances = false }},
+	} {
+		f := healthy()
+		causes[c.reason](f)
+		if d := Decide(f); d.Reason != c.reason {
+			t.Errorf("%s does not apply: %+v", c.reason, d)
+		}
+
+		c.change(f)
+		if d := Decide(f); d.Action != Stay {
+			t.Errorf("%s: the leader gives way %s: %+v", c.reason, c.when, d)
+		}
+	}
+}
+
+// starveNewLeader gives a leader entries that cannot commit, and five voters: the others can elect although one abstains.
+func starveNewLeader(f *Facts) {
+	f.Ready = false
+	f.Starving = true
+	f.Voters = 5
+
+	for id := uint64(4); id <= 5; id++ {
+		r := f.Replicas[0]
+		r.ID, r.Node = id, kafkaproto.NodeID(id)
+		f.Replicas = append(f.Replicas, r)
+	}
+}
+
+// Each case takes one condition from the exception to DiskFull.
+func TestFullLeaderTransfersUnlessItWillResign(t *testing.T) {
+	for name, change := range map[string]func(*Facts){
+		"ready":          func(f *Facts) { f.Ready = true },
+		"not starving":   func(f *Facts) { f.Starving = false },
+		"no spare voter": func(f *Facts) { f.Replicas[3].Up = false },
+	} {
+		f := healthy()
+		f.Full = true
+		starveNewLeader(f)
+		change(f)
+		if d := Decide(f); d.Reason != DiskFull {
+			t.Errorf("%s: %+v", name, d)
+		}
+	}
+}
+
+// Most leaders are preferred, and would otherwise collect their replicas at every tick.
+func TestPreferredLeaderNeedsNoReplicas(t *testing.T) {
+	f := healthy()
+	f.Settled = true
+	f.Position = 0
+	if f.NeedsReplicas() {
+		t.Error("a preferred leader without a reason to give way needs its replicas")
+	}
+}
+
 func TestObstacles(t *testing.T) {
 	mustLeave := []Reason{Offline, Shutdown, Reassignment}
 	disk := []Reason{WriteBlocked, DiskFull}
