@@ -160,6 +160,22 @@ var growthCases = map[string]func(r *growingRig){
 		}
 		r.want(-1, 0, 9)
 	},
+	"pending transaction": func(r *growingRig) {
+		r.start()
+		r.commit(0, 7)
+		stale := r.image
+		r.grow(6)
+		r.rebalance()
+		current := r.image
+
+		producer := coord.Producer{ID: 1}
+		r.image = stale // The coordinator has yet to learn of the partitions, so it stores no offset 0.
+		r.commitBy(&producer, 4, 9)
+		r.image = current
+		r.commit(0, 8)
+		r.submit(&endTxnInput{marker: coord.Marker{Producer: producer, Commit: true}})
+		r.want(-1, 9, 0)
+	},
 	"begins later": func(r *growingRig) {
 		r.grow(6)
 		r.start()

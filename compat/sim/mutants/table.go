@@ -383,4 +383,4 @@ var mutants = append([]mutant{
 		"records.Recheck()", "nil", pairs("alone/byte")},
 	{"a standby takes the settings of any one source broker", "cmd/sluice/broker/features/mirror/agreement.go",
 		"min(2, len(brokers))", "1", direct("cmd/sluice/broker/features/mirror", "TestSettingsNeedTwoBrokers")},
-}, slices.Concat(kerberosMutants, peerMutants, leadershipMutants, conditionMutants)...)
+}, slices.Concat(kerberosMutants, peerMutants, leadershipMutants, conditionMutants, addedMutants)...)
