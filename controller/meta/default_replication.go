@@ -22,19 +22,24 @@ func (i *Image) DefaultReplication(controller *config.Static) int {
 	return i.configuredReplication(controller, safeReplication)
 }
 
-// newReplication is DefaultReplication for a topic that is created now. If a cordon leaves two brokers and no setting
-// asks for more, the topic begins with two replicas and is provisional. It never begins with one because of a cordon.
+// newReplication is DefaultReplication for a topic that is created now. If cordons or drains leave two brokers and no
+// setting asks for more, the topic begins with two replicas and is provisional. It never begins with one because of them.
 func (e *execution) newReplication() int {
 	brokers := e.image.Brokers()
-	open := 0
+	open, staying := 0, 0 // A draining broker is open: it gets a replica if the others do not suffice.
 	for _, n := range brokers {
-		if !e.image.cordoned(n.ID) {
-			open++
+		if e.image.cordoned(n.ID) {
+			continue
+		}
+		open++
+		if !n.Draining {
+			staying++
 		}
 	}
 
-	if len(brokers) >= safeReplication && open == safeReplication-1 {
-		return e.image.configuredReplication(e.env.Static, open)
+	const fewer = safeReplication - 1
+	if len(brokers) >= safeReplication && (open == fewer || staying == fewer) {
+		return e.image.configuredReplication(e.env.Static, fewer)
 	}
 	return e.image.DefaultReplication(e.env.Static)
 }

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -76,12 +77,18 @@ func TestDefaultReplicationBesideACordonedBroker(t *testing.T) {
 	for name, c := range map[string]struct {
 		settings map[string]string
 		cordoned []string
+		drained  []string
 		want     int16 // -1 for a rejection
 	}{
 		"unset":        {cordoned: []string{"3"}, want: 2},
 		"set to 1":     {settings: map[string]string{config.ReplicationKey: "1"}, cordoned: []string{"3"}, want: 1},
 		"set to 3":     {settings: map[string]string{config.ReplicationKey: "3"}, cordoned: []string{"3"}, want: -1},
 		"two cordoned": {cordoned: []string{"2", "3"}, want: -1},
+
+		"drained":              {drained: []string{"3"}, want: 2},
+		"drained, set to 3":    {settings: map[string]string{config.ReplicationKey: "3"}, drained: []string{"3"}, want: 3},
+		"two drained":          {drained: []string{"2", "3"}, want: 3},
+		"cordoned and drained": {cordoned: []string{"2"}, drained: []string{"3"}, want: 2},
 	} {
 		m := newMachine(t, c.settings)
 		m.image = Empty()
@@ -94,8 +101,17 @@ func TestDefaultReplicationBesideACordonedBroker(t *testing.T) {
 			ops := []AlterOp{{Name: config.CordonKey, Value: new("*")}}
 			m.do(t, AlterConfigs{Resources: []AlterResource{{Type: ResourceBroker, Name: id, Ops: ops}}})
 		}
+		for _, id := range c.drained {
+			ops := []AlterOp{{Name: config.DrainKey, Value: new("true")}}
+			m.do(t, AlterConfigs{Resources: []AlterResource{{Type: ResourceBroker, Name: id, Ops: ops}}})
+		}
 
 		row := m.do(t, CreateTopics{Topics: []NewTopic{{Name: "t", Partitions: 1, Replication: -1}}}).(CreateTopicsResult).Topics[0]
+		if c.want == 2 && len(c.cordoned) == 0 {
+			if made := m.image.Topic("t"); !made.Provisional() || slices.Contains(made.Partitions[0].Nodes(), 3) {
+				t.Errorf("%s: %+v, want a provisional topic that avoids broker 3", name, made)
+			}
+		}
 		if (row.Err != nil) != (c.want < 0) || (row.Err == nil && row.Replication != c.want) {
 			t.Errorf("%s: %+v, want %d replicas", name, row, c.want)
 		}
