@@ -39,6 +39,8 @@ const (
 	Level12 Level = 12
 	// Level13 adds the formats of release 0.13.
 	Level13 Level = 13
+	// Level14 adds the formats of release 0.14.
+	Level14 Level = 14
 )
 
 // summaries is the table of levels. A released level never changes.
@@ -64,6 +66,7 @@ var summaries = [...]string{
 	Level13: "no clear text between nodes that serve TLS; three replicas for topics that were created before the third broker joined; " +
 		"partition counts in committed offsets; write times in snapshots; the order of a new producer's first batches; " +
 		"the names of a Kerberos account in delegation tokens and the authors of jobs; markers of backfills and of dropped replicas",
+	Level14: "a former leader forwards batches with acks=0",
 }
 
 // Newest returns the highest level that this release supports.

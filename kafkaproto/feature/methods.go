@@ -39,6 +39,9 @@ var methodLevels = map[uint16]Level{
 	0x412: Level8, // whether a disk is too low to keep finished records
 
 	0x632: Level10, // reference to appends in the bucket
+
+	0x640: Level14, // offer of forwarded batches
+	0x641: Level14, // their stream
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the

@@ -9,7 +9,7 @@ import (
 // TestVersion names the build, the on-disk format and the level of Kafka's API.
 func TestVersion(t *testing.T) {
 	f := offline(t)
-	if out := f.ok("", "version"); out != "sluice "+version()+", on-disk format 13, Kafka API level 4.4\n" {
+	if out := f.ok("", "version"); out != "sluice "+version()+", on-disk format 14, Kafka API level 4.4\n" {
 		t.Errorf("version: %q", out)
 	}
 	if flag, verb := f.ok("", "--version"), f.ok("", "version"); flag != verb {
@@ -19,7 +19,7 @@ func TestVersion(t *testing.T) {
 	if err := json.Unmarshal([]byte(f.ok("", "version", "-o", "json")), &v); err != nil {
 		t.Fatal(err)
 	}
-	if v["disk_format"] != 13.0 || v["kafka_api_level"] != "4.4" || !strings.HasPrefix(v["go"].(string), "go1.") {
+	if v["disk_format"] != 14.0 || v["kafka_api_level"] != "4.4" || !strings.HasPrefix(v["go"].(string), "go1.") {
 		t.Errorf("version -o json: %v", v)
 	}
 }
