@@ -19,6 +19,7 @@ func TestSlowVolumeKeepsTheOrderWithoutAcks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const records, pause = 800, 10 * time.Millisecond
 		r := startLedByFirst(t)
+		r.Sluice("topic create idle -p 3 -r 1") // Each broker has a partition that needs its disk, but is not in use.
 		bubble.LimitDisk(r.Brokers[0], "bulk", 1<<20)
 		before := r.epochs()
 

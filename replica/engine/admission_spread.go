@@ -48,7 +48,7 @@ func (r *replicated) noteSpread(out *group.Output) {
 	}
 
 	spread := r.p.spread.Load()
-	futile := !out.Role.Leading || r.enough(kerr.NotEnoughReplicas) != nil
+	futile := !out.Role.Leading || r.enough(kerr.NotEnoughReplicas, true) != nil
 	u.commits = slices.DeleteFunc(u.commits, func(c commitPoint) bool { return futile || c.index <= spread })
 
 	var from int64

@@ -102,7 +102,7 @@ func (r *replicated) commitsNeed(to uint64) bool {
 			available++
 		}
 	}
-	return votes && available < r.required()
+	return votes && available < r.required(true)
 }
 
 // mayPass reports whether a piece may be sent now. If not, the follower is queued for a turn.

@@ -129,13 +129,13 @@ func (r *replicated) setInSync(in map[kafkaproto.NodeID]bool, after *after) {
 }
 
 // enough tells whether as many replicas are in sync as an answer to acks=all waits for: a majority, and
-// what min.insync.replicas asks for. code is that of the error when they are not.
-func (r *replicated) enough(code *kerr.Error) error {
+// if all is true what min.insync.replicas asks for. code is that of the error when they are not.
+func (r *replicated) enough(code *kerr.Error, all bool) error {
 	lead := r.lead.Load()
 	if !lead.Leading {
 		return nil // refused for another reason
 	}
-	need, n := r.required(), 0
+	need, n := r.required(all), 0
 	for _, node := range lead.InSync {
 		if !r.e.isDead(node) {
 			n++
@@ -150,22 +150,26 @@ func (r *replicated) enough(code *kerr.Error) error {
 
 // enoughToAppend confirms a shortage under votersMu, because a change of voters publishes the quorum before the ISR.
 // It must not take mu, whose holder may be waiting for the disk.
-func (r *replicated) enoughToAppend() error {
-	if r.enough(kerr.NotEnoughReplicas) == nil {
+func (r *replicated) enoughToAppend(all bool) error {
+	if r.enough(kerr.NotEnoughReplicas, all) == nil {
 		return nil
 	}
 
 	r.votersMu.Lock()
 	defer r.votersMu.Unlock()
-	return r.enough(kerr.NotEnoughReplicas)
+	return r.enough(kerr.NotEnoughReplicas, all)
 }
 
-// required is the number of replicas that acks=all needs now. Where failover is possible, a write waits for it.
-func (r *replicated) required() int {
-	if r.failover.ready.Load() {
-		return max(r.minInSync(), 1)
+// required is the number of replicas that acks=all, or else acks=1, needs now. Where failover is possible, a write waits for it.
+func (r *replicated) required(all bool) int {
+	need := 1
+	if all {
+		need = max(r.minInSync(), 1)
 	}
-	return max(r.minInSync(), int(r.quorum.Load()))
+	if r.failover.ready.Load() {
+		return need
+	}
+	return max(need, int(r.quorum.Load()))
 }
 
 // VoterCount returns the number of voters in the Raft configuration, including those that are down, lost or demoted.
@@ -229,7 +233,7 @@ func (r *replicated) haveOf(n int) uint64 {
 // lookAtShrunk answers who waits for all when too few replicas are left in sync: the write may be kept, and
 // may be on too few (NOT_ENOUGH_REPLICAS_AFTER_APPEND). The caller holds mu and leads.
 func (r *replicated) lookAtShrunk(after *after) {
-	if err := r.enough(kerr.NotEnoughReplicasAfterAppend); err != nil {
-		r.p.failAll(err, after)
+	if err := r.enough(kerr.NotEnoughReplicasAfterAppend, true); err != nil {
+		r.p.failAll(err, r.enough(kerr.NotEnoughReplicasAfterAppend, false) != nil, after)
 	}
 }

@@ -38,6 +38,7 @@ type Partition struct {
 	gone      atomic.Pointer[error]    // why it is out of service for good; set with mu held
 	shared    atomic.Bool              // without a group, as the log was damaged when it was opened: others may lead
 	admitted  atomic.Pointer[admitted] // nil unless it has had a Turn lately
+	use       logUse                   // belongs to the admitter's tick
 	news      news
 	postponed *postponed // shared by all partitions
 
@@ -53,7 +54,7 @@ type Partition struct {
 }
 
 func newPartition(l *store.Log, self kafkaproto.NodeID) *Partition {
-	return &Partition{id: l.ID(), tp: l.TP(), log: l, self: []kafkaproto.NodeID{self}}
+	return &Partition{id: l.ID(), tp: l.TP(), log: l, self: []kafkaproto.NodeID{self}, use: logUse{end: l.EndOffset()}}
 }
 
 // ID is the partition's identity.
@@ -151,6 +152,8 @@ type AppendOptions struct {
 	// All: the answer waits for WhenAppended (acks=all), which waits for min.insync.replicas then; too few
 	// replicas in sync are a reason to refuse.
 	All bool
+	// Majority is All with min.insync.replicas taken as 1 (acks=1).
+	Majority bool
 	// Producer is what the producer state must know of the request beside the batch.
 	Producer producer.CheckOptions
 	// More tells that other partitions are written to at once, and that Engine.Push follows: one sync is enough
@@ -182,6 +185,8 @@ type AppendResult struct {
 type mark struct {
 	cuts  uint64 // how often the log had been cut off before
 	index uint64 // of an entry at or behind the batch; 0: it is enough that the batch is committed
+	// majority is AppendOptions.Majority.
+	majority bool
 }
 
 // Append writes one admitted batch at the log end, patching its base offset and leader epoch in
@@ -194,8 +199,8 @@ func (p *Partition) Append(b batch.Batch, o AppendOptions) (AppendResult, error)
 	if err := p.admit(b, &o); err != nil {
 		return AppendResult{}, err
 	}
-	if r := p.rep.Load(); r != nil && o.All {
-		if err := r.enoughToAppend(); err != nil { // before anything is written (ruling 14)
+	if r := p.rep.Load(); r != nil && (o.All || o.Majority) {
+		if err := r.enoughToAppend(o.All); err != nil { // before anything is written (ruling 14)
 			return AppendResult{}, err
 		}
 	}

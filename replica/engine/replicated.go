@@ -348,8 +348,9 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 	if err := r.unsettled.mayTake(r.p.tp, len(w.b), r.ticks, r.detours != nil); err != nil {
 		return store.Appended{}, err
 	}
-	w.at.cuts = r.p.cuts.Load()
-	a, err := r.g.Propose(w.b, w.o.Memory, store.AppendOptions{NowMs: w.o.NowMs, Producer: w.o.Producer, Early: !w.o.All})
+	w.at = mark{cuts: r.p.cuts.Load(), majority: w.o.Majority}
+	early := !w.o.All && !w.o.Majority
+	a, err := r.g.Propose(w.b, w.o.Memory, store.AppendOptions{NowMs: w.o.NowMs, Producer: w.o.Producer, Early: early})
 	if err == nil && !a.Duplicate {
 		r.debt.add(&r.e.credit, len(w.b), a.End)
 	}

@@ -17,9 +17,10 @@ import (
 //
 // few is for acks=all with min.insync.replicas above a majority; nobody else goes there.
 type commitWait struct {
-	end   kafkaproto.Offset
-	index uint64 // as in mark
-	fn    func(error)
+	end      kafkaproto.Offset
+	index    uint64 // as in mark
+	majority bool   // as in mark
+	fn       func(error)
 
 	observer syncObserver // nil once notified
 }
@@ -28,7 +29,7 @@ type commitWait struct {
 // is known that it was cut off, or will not be committed here. What was appended with AppendOptions.All is
 // to be on as many replicas as min.insync.replicas asks for besides.
 func (p *Partition) WhenAppended(a AppendResult, fn func(error)) {
-	p.wait(commitWait{end: a.End, index: a.at.index, fn: fn, observer: a.observer}, a.at.cuts)
+	p.wait(commitWait{end: a.End, index: a.at.index, majority: a.at.majority, fn: fn, observer: a.observer}, a.at.cuts)
 }
 
 // WhenCommitted calls fn once the log up to end, as it is now, is committed (E3).
@@ -158,15 +159,16 @@ func (p *Partition) AwaitsMinInSync() (end kafkaproto.Offset, waits bool) {
 	return p.mu.few[0].end, true
 }
 
-// failAll answers err to those who wait for more than the commit.
-func (p *Partition) failAll(err error, after *after) {
+// failAll ends the waits of AppendOptions.All with err, and if noMajority is true those of AppendOptions.Majority too.
+func (p *Partition) failAll(err error, noMajority bool, after *after) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	take := func(w commitWait) bool {
-		if w.index > 0 {
+		fails := w.index > 0 || (w.majority && noMajority)
+		if fails {
 			after.add(func() { w.fn(err) })
 		}
-		return w.index > 0
+		return fails
 	}
 	p.mu.few = slices.DeleteFunc(p.mu.few, take)
 	p.mu.waits = slices.DeleteFunc(p.mu.waits, take)

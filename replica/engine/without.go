@@ -32,7 +32,7 @@ func (p *Partition) Without(node kafkaproto.NodeID) (w Without, ok bool) {
 	r.seen.Lock()
 	defer r.seen.Unlock()
 	w.Behind = slices.ContainsFunc(r.seen.all, func(n noted) bool { return n.node == node && !n.caughtUp })
-	w.Always = !r.seen.failsOver && int(r.seats.Load()) <= r.required()
-	w.Stops = left < r.required()
+	w.Always = !r.seen.failsOver && int(r.seats.Load()) <= r.required(true)
+	w.Stops = left < r.required(true)
 	return w, true
 }
