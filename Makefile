@@ -37,7 +37,7 @@ E2E := $(addprefix ./compat/,console rolling crash diff docs) ./cmd/sluice/broke
 # These take the built binary to its limits of memory and size.
 LIMITS := $(addprefix ./compat/,memory scale)
 # make test runs these without a build tag, so it reuses what make build has compiled.
-QUICK := $(addsuffix /...,./kafkaproto ./log ./replica ./controller ./txn ./cmd/sluice/broker/api ./cmd/sluice/broker/assembly ./cmd/sluice/broker/access)
+QUICK := $(addsuffix /...,./kafkaproto ./log ./replica ./controller ./txn ./cmd/sluice/broker/api ./cmd/sluice/broker/assembly ./cmd/sluice/broker/access ./cmd/sluice/broker/forward)
 # make test-rest runs what no other target does. make verify runs compat/tidy, and the tests of log/iolock need the tag.
 ELSEWHERE = $(shell $(GO) list $(QUICK) $(CLUSTER) $(E2E) $(LIMITS) ./compat/smoke ./compat/tidy)
 REST = $(filter-out $(ELSEWHERE),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)')) ./log/iolock

@@ -41,7 +41,7 @@ func (b *Broker) leads(p *Part) bool {
 func (w *World) writeOnce(b *Broker, p *Part, acks int16, done func(error)) {
 	value := w.newValue(p)
 	b.produce(p, w.oneRecord(p, batch.BuilderOptions{}, value), produceOptions{acks: acks}, func(at kafkaproto.Offset, err error) {
-		if err == nil && acks == -1 {
+		if err == nil && (acks == -1 || (acks == 1 && !p.relaxed)) {
 			w.check.acked(p, at, value)
 		}
 		if value != tombstone && (errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.NotEnoughReplicas)) {

@@ -280,7 +280,7 @@ var logKeys = []Key{
 		Name: "sluice.wal.max.bytes", Type: Long, Default: "-1", Valid: atLeast(-1), Ours: true,
 		Doc: "The most disk space that the write-ahead log uses, and so the most that a start after a crash replays. " +
 			"-1 means 128 MiB, or up to 384 MiB with many busy partitions. " +
-			"0 disables the log, and other values count as at least 32 KiB. See `sluice docs contributing/write-ahead-log`.",
+			"0 disables the log, and other values count as at least 32 KiB. See `sluice docs reference/recovery`.",
 	},
 	{
 		Name: "sluice.wal.compression", Type: String, Default: "auto", Valid: oneOf("auto", "always", "never"), Ours: true,

@@ -280,7 +280,7 @@ var topicKeys = []Key{
 		Aliases: []Alias{{Name: "sluice.durability"}}, Ours: true,
 		Doc: "'strict' syncs a record to disk before acks=all succeeds and before consumers see it. 'relaxed' does " +
 			"not wait for the sync, so a machine failure can lose recent records; a process crash cannot. A " +
-			"partition with more than one replica is always strict.",
+			"partition with more than one replica is always strict, but with 'relaxed' on the topic, its acks=1 waits for no replica.",
 	},
 	{
 		Name: LeaderRacksKey, Type: List, Default: "", Valid: rackList(), Ours: true, FeatureLevel: 10,

@@ -80,6 +80,8 @@ type Topic struct {
 	Validation Validation
 	// ThroughBucket is true if sluice.replication.path is bucket.
 	ThroughBucket bool
+	// EarlyAcks is true if acks=1 does not wait for the replicas: with ThroughBucket, or if the topic's own setting relaxes it.
+	EarlyAcks bool
 	// Tiering is the topic's use of object storage.
 	Tiering Tiering
 
@@ -149,6 +151,7 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 	t.Keys, _ = keyindex.ParseFields(r.str("index.keys")) // it was checked (C1)
 	t.Validation = readValidation(r)
 	t.setDurability(r)
+	t.EarlyAcks = t.ThroughBucket || (!t.Strict && overrides["sluice.durability"] != "")
 	t.setQueue(r, overrides)
 	t.setTiering(r, l.brokerReader())
 	t.setOrigins(l, overrides)

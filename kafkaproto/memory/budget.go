@@ -87,5 +87,8 @@ func UploadIndexBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/25
 // TransitBytes returns the memory for appends that a broker sends through the bucket. Those that it receives have as much.
 func TransitBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/16, 256<<20) }
 
+// ForwardBytes returns the memory for batches with acks=0 that wait to be forwarded to their leader.
+func ForwardBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/64, 32<<20) }
+
 // MaxDecoded returns the largest size in bytes of one decoded request or decompressed batch.
 func MaxDecoded() int { return int(min(cmp.Or(limit.Load(), DefaultLimit)/8, 1<<30)) }

@@ -200,7 +200,7 @@ func (k *keptEntries) settle(dirs dirList) error {
 				l.goOffline(fmt.Errorf("set aside the kept entries of the write-ahead log: %w", err))
 			}
 		default:
-			s.log.Warn("keeping entries of the write-ahead log until the files of their partition are back; see `sluice docs contributing/write-ahead-log`",
+			s.log.Warn("keeping entries of the write-ahead log until the files of their partition are back; see `sluice docs reference/recovery`",
 				"id", id.String(), "directory", dir)
 			if l == nil {
 				s.mu.absent[id] = kafkaproto.Corruptf("its directory is missing or has no readable %s, and %s has its newest records",

@@ -31,9 +31,9 @@ const adminClientID = "__admin_client"
 // does.
 //
 // v5 brings the log start, v7 zstd, v8 errors per record, v10 the leader in error answers
-// (KIP-951), v13 topic ids. acks=0 is never answered, an error closes the connection; acks=1
-// responds when the batch is written, or when it is committed if the partition has one voter;
-// acks=-1 responds when it is committed. ACL: Write Topic.
+// (KIP-951), v13 topic ids. acks=0 is never answered, and an error closes the connection; a former
+// leader forwards its batches. acks=1 and acks=-1 respond when the batch is committed, except as awaitsReplicas says.
+// ACL: Write Topic.
 func (b *Broker) produce(r *Request) {
 	r.countBytes()
 	req := r.Body.(*kmsg.ProduceRequest)
@@ -129,11 +129,19 @@ func (op *produceOp) appendTo(
 	rp *kmsg.ProduceResponseTopicPartition, t *Topic, records []byte, now int64, inTxn bool,
 ) kafkaproto.Offset {
 	id := t.PartitionID(rp.Partition)
+	if op.followsForwarded(id) && op.mayForward(t, id, records, inTxn) {
+		op.forward(rp, t, records, now)
+		return 0
+	}
 	if op.joinsLine(id) {
 		op.await(rp, t, records, now, inTxn, false)
 		return 0
 	}
 	w := op.write(t, rp.Partition, records, now, inTxn)
+	if errors.Is(w.err, kerr.NotLeaderForPartition) && op.mayForward(t, id, records, inTxn) { // A transfer is under way.
+		op.forward(rp, t, records, now)
+		return 0
+	}
 	if op.acks != 0 && errors.Is(w.err, kerr.NotLeaderForPartition) && op.b.electing(id) {
 		op.await(rp, t, records, now, inTxn, op.b.leads(id))
 		return 0
@@ -154,11 +162,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	defer func() { excuseIfFinal(w.p, records, w.err) }()
 	var header [batch.HeaderSize]byte // Admit and Append patch it in place
 	copy(header[:], records)
-	check := t.check(now, op.r.Version, inTxn)
-	if ahead, _ := clock.Skew(op.b.Clock); ahead > clock.MaxSkew { // The majority's time may be the outdated one.
-		check.AfterMaxMs = max(check.AfterMaxMs, check.AfterMaxMs+ahead.Milliseconds()) // The sum overflows without a limit.
-	}
-	adm, perRecord, err := op.admit(t, n, records, check)
+	adm, perRecord, err := op.admit(t, n, records, op.checkFor(t, now, inTxn))
 	if err != nil {
 		if !errors.Is(err, kerr.CorruptMessage) && !errors.Is(err, kerr.UnsupportedCompressionType) {
 			w.logStart = w.p.LogStart() // the log was looked at, as Kafka tells
@@ -173,7 +177,10 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	if w.err = checkStrictOrder(t, adm.Batch); w.err != nil {
 		return w
 	}
-	o := engine.AppendOptions{NowMs: now, All: op.acks == -1, Acknowledged: op.acks != -1, More: true, Memory: op.r}
+	awaits := op.awaitsReplicas(t)
+	o := engine.AppendOptions{
+		NowMs: now, All: op.acks == -1, Majority: awaits && op.acks == 1, Acknowledged: !awaits, More: true, Memory: op.r,
+	}
 	if adm.Batch.IsTransactional() {
 		if w.err = op.txn.errs[w.p.TP()]; w.err != nil {
 			return w
@@ -196,9 +203,15 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	return w
 }
 
+// awaitsReplicas reports whether the response means that a majority has synced the batch. Many clients default to acks=1,
+// so only a setting of the topic itself gives them Kafka's early response.
+func (op *produceOp) awaitsReplicas(t *Topic) bool {
+	return op.acks == -1 || (op.acks == 1 && !t.Config.EarlyAcks)
+}
+
 // settle fills in what came of a batch, and waits for its commit where the client does.
 func (op *produceOp) settle(rp *kmsg.ProduceResponseTopicPartition, t *Topic, w written) {
-	wait := w.err == nil && (op.acks == -1 || op.acks == 1 && w.p.SoleVoter())
+	wait := w.err == nil && (op.awaitsReplicas(t) || op.acks == 1 && w.p.SoleVoter())
 	op.mu.Lock()
 	if !op.answered {
 		rp.LogStartOffset = int64(w.logStart)
@@ -239,6 +252,15 @@ func (op *produceOp) admissible(t *Topic, n int32) (*engine.Partition, error) {
 			"topic %s is internal", t.Name)
 	}
 	return p, nil
+}
+
+// checkFor is Topic.check for this request, with an allowance for the broker's clock.
+func (op *produceOp) checkFor(t *Topic, now int64, inTxn bool) batch.Check {
+	check := t.check(now, op.r.Version, inTxn)
+	if ahead, _ := clock.Skew(op.b.Clock); ahead > clock.MaxSkew { // The majority's time may be the outdated one.
+		check.AfterMaxMs = max(check.AfterMaxMs, check.AfterMaxMs+ahead.Milliseconds()) // The sum overflows without a limit.
+	}
+	return check
 }
 
 // check is what the topic demands of a batch.

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/remoteadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/catalog"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/forward"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
@@ -71,9 +72,10 @@ type Broker struct {
 	Registry     *registry.Registry
 	RegistryURLs []url.URL
 
-	Features *host.Parts // may be nil
-	Cluster  *host.Peers // sends requests to the features of any broker; may be nil
-	Node     Node        // nil in a simulation
+	Features  *host.Parts      // may be nil
+	Cluster   *host.Peers      // sends requests to the features of any broker; may be nil
+	Forwarder *forward.Service // nil on a single-node broker
+	Node      Node             // nil in a simulation
 
 	Scheduler Scheduler // nil except in a simulation
 

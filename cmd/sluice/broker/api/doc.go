@@ -18,6 +18,7 @@
 //	      - for a refresh of the schemas (produce_schema.go) and a share group's topics (filter_schema.go);
 //	      - for a guessed coordinator to take over, before a JoinGroup (refer_join.go);
 //	      - for the disk and the followers to have room for a batch (produce_admission.go);
+//	      - for the leader to take forwarded batches, once their queues are full (produce_forward.go);
 //	      - for elections to get the processors, after a wide Metadata request (metadata_storm.go);
 //	      - for memory, or a slot for work of which package memory or budget.go limits the amount.
 //	A4  Nothing keeps a request's memory after its answer, unless it was copied.

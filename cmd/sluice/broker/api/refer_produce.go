@@ -42,7 +42,7 @@ const stepDownWithin = 2500 * time.Millisecond
 // a count of op.pending.
 func (op *produceOp) awaitStepDown(rp *kmsg.ProduceResponseTopicPartition, t *Topic, err error) {
 	b := op.b
-	if op.acks != -1 || !errors.Is(err, kerr.NotEnoughReplicas) {
+	if !op.awaitsReplicas(t) || !errors.Is(err, kerr.NotEnoughReplicas) {
 		return
 	}
 	id := t.PartitionID(rp.Partition)

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects/remoteadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/forward"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
@@ -52,6 +53,7 @@ type Broker struct {
 	closing      atomic.Pointer[string]
 	objects      objects.Storage
 	fields       *registry.Fields
+	tenures      *forward.Tenures
 }
 
 // New returns a broker with nothing open. Call Recover, OpenMetadata and Start in that order, and Close at any point
@@ -63,6 +65,7 @@ func New(o Options) *Broker {
 		o.Clock = clocks.clock
 	}
 	b := &Broker{o: o, network: host.Network{Clock: o.Clock}, handlers: task.NewGroup(o.Clock, o.scheduler())}
+	b.tenures = forward.NewTenures()
 	b.Peers = host.NewPeers(&b.network, b.handlers)
 	if o.Simulation != nil {
 		b.network.Ask = o.Simulation.Ask
@@ -198,6 +201,9 @@ func (b *Broker) Start() error {
 	b.API.Mirrors, b.API.Remote = host.Find[*mirror.Service](&b.parts), host.Find[*remoteadmin.Service](&b.parts)
 	b.API.Backups = b.objects.Backups.Load()
 	b.API.Start()
+	if b.peers != nil {
+		b.startForwarding()
+	}
 	b.Peers.HandleStream(api.MethodFind, func(ctx context.Context, _ kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
 		return b.API.StreamFound(ctx, body)
 	})
@@ -206,6 +212,7 @@ func (b *Broker) Start() error {
 
 func (b *Broker) leadershipChanged(p *engine.Partition, lead engine.Leadership) {
 	if b.peers != nil {
+		b.tenures.Note(p.ID(), lead.Leading, b.o.Clock.Steady())
 		b.peers.member.Leadership(p, lead)
 	}
 	b.coordinators.leadershipChanged(p, lead)
@@ -270,6 +277,8 @@ func (b *Broker) Close() error {
 		}
 	}
 	if b.API != nil {
+		b.closing.Store(new("forwarded batches"))
+		b.API.Forwarder.Close()
 		b.closing.Store(new("the client history"))
 		b.API.Uses.Close()
 	}

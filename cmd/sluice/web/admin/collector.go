@@ -215,6 +215,9 @@ func (c *collector) collectRequests(s *sink) {
 	for _, kind := range []audit.Kind{audit.AuthenticationFailure, audit.Denial, audit.Change, audit.Dropped} {
 		s.set("sluice_audit_events_total", float64(c.Broker.Audit.Total(kind)), string(kind))
 	}
+	passed, dropped := c.Broker.Forwarder.Counts()
+	s.set("sluice_forwarded_batches_total", float64(passed), "appended")
+	s.set("sluice_forwarded_batches_total", float64(dropped), "dropped")
 	for i := range api.Supported {
 		name := api.Supported[i].Name
 		a := c.Broker.Stats.API(api.Supported[i].Key)

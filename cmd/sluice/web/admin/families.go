@@ -133,6 +133,8 @@ var brokerFamilies = []Family{
 	{"sluice_request_bytes_total", Counter, "Bytes of requests.", byRequest},
 	{"sluice_response_bytes_total", Counter, "Bytes of responses.", byRequest},
 	{"sluice_duplicate_batches_total", Counter, "Duplicate batches from idempotent producers.", byTopic},
+	{"sluice_forwarded_batches_total", Counter, "Batches with acks=0 that this broker took for another leader, by result: appended or dropped.",
+		[]string{"result"}},
 	{"sluice_view_scanned_records_total", Counter, "Source records evaluated by a view's filter.", byTopic},
 	{"sluice_view_matched_records_total", Counter, "Source records that matched a view's filter.", byTopic},
 	{"sluice_view_scanned_bytes_total", Counter, "Stored size of the source records evaluated by a view's filter.", byTopic},
