@@ -8,17 +8,15 @@ cd "$(dirname "$0")/.."
 go=${GO:-go} work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export CGO_ENABLED=0 GOWORK=off
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/sluice/releases/$("$go" env GOVERSION GOOS GOARCH | tr -cs 'a-zA-Z0-9.' -)
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/sluice/releases/own-json-$("$go" env GOVERSION GOOS GOARCH | tr -cs 'a-zA-Z0-9.' -)
 
 for commit; do
-  # A release for Go 1.26 keeps that version's encoding/json. Otherwise both sides of a test would have the new one.
-  export GOEXPERIMENT=$(git show "$commit:go.mod" | sed -n 's/^go 1\.26.*/nojsonv2/p')
-  binary=$cache$commit${GOEXPERIMENT:+-$GOEXPERIMENT}/sluice
+  binary=$cache$commit/sluice
   if [ ! -x "$binary" ]; then
-    mkdir -p "$work/$commit" "$(dirname "$binary")"
-    git archive "$commit" | tar -x -C "$work/$commit"
+    mkdir -p "$(dirname "$binary")"
+    experiment=$(compat/checkout.sh "$commit" "$work/$commit")
     # With -trimpath the build cache is independent of the temporary directory. The other flags shorten the compilation.
-    "$go" -C "$work/$commit" build -trimpath -buildvcs=false '-gcflags=github.com/sluicelog/sluice/...=-l -dwarf=false' \
+    GOEXPERIMENT=$experiment "$go" -C "$work/$commit" build -trimpath -buildvcs=false '-gcflags=github.com/sluicelog/sluice/...=-l -dwarf=false' \
       -o "$binary.$$" ./cmd/sluice >&2
     mv "$binary.$$" "$binary"
   fi

@@ -90,9 +90,8 @@ func distOf(commit string) (string, error) {
 	defer building.Unlock()
 
 	return cached("releases/dist-"+hostPlatform.arch+"-"+commit, func(dir string) error {
-		const script = `mkdir "$1"; git -C "$0" archive "$2" | tar -x -C "$1"
-			export GOEXPERIMENT=$(sed -n 's/^go 1\.26.*/nojsonv2/p' "$1/go.mod") # as in compat/release.sh
-			go -C "$1/cmd/sluice/packaging/release" run . -platforms "$3" -out "$4"`
+		const script = `experiment=$("$0/compat/checkout.sh" "$2" "$1")
+			go -C "$1/cmd/sluice/packaging/release" run -exec "env GOEXPERIMENT=$experiment" . -platforms "$3" -out "$4"`
 		tree := filepath.Join(checkout.temp, commit)
 		_, err := output(exec.Command("bash", "-o", "pipefail", "-ec", script, checkout.root, tree, commit, hostPlatform.String(), dir))
 		return err
