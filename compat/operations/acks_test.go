@@ -45,6 +45,12 @@ func (s *rig) sendWithoutAcks(broker int, topic, value string) {
 	s.Must(err)
 }
 
+// placeEvents creates the topic events with the numbers below 100, and lets broker 1 lead it.
+func (s *rig) placeEvents(settings ...string) {
+	s.placeTopic("events", "1,2,3", settings...)
+	s.Sluice("partition leader events/0 1")
+}
+
 // countUp writes a number every 20 ms, from 100 on. stop returns the first number that it has not sent.
 func (s *rig) countUp(client *kgo.Client) (stop func() int) {
 	stopping, next := make(chan struct{}, 1), make(chan int, 1)
@@ -78,7 +84,7 @@ func (s *rig) missing(topic string, end int) []string {
 func TestAcksOneLosesNothingWhenItsLeaderIsCutOff(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := emptySite(t, 3)
-		s.placeTopic("events", "1,2,3")
+		s.placeEvents()
 		stop := s.countUp(s.writerWith(kgo.LeaderAck(), "events"))
 		for range 3 {
 			heal := bubble.Cut(s.Leader("events"), s.Brokers...)
@@ -107,7 +113,7 @@ func TestWhatAcksOneWaitsFor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				s := emptySite(t, 3, strings.Fields(c.broker)...)
-				s.placeTopic("events", "1,2,3", c.topic)
+				s.placeEvents(c.topic)
 				client := s.writerWith(kgo.LeaderAck(), "events")
 				send := func() time.Duration {
 					began := time.Now()
@@ -129,7 +135,7 @@ func TestWhatAcksOneWaitsFor(t *testing.T) {
 func TestAcksOneNeedsAMajorityAndNoMore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := emptySite(t, 3)
-		s.placeTopic("events", "1,2,3", "-c min.insync.replicas=3")
+		s.placeEvents("-c min.insync.replicas=3")
 		one, all := s.writerWith(kgo.LeaderAck(), "events"), s.writerWith(kgo.AllISRAcks(), "events", kgo.RecordRetries(1))
 		send := func(client *kgo.Client, value string) error {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -163,7 +169,7 @@ func TestMovesOfLeadershipLoseAndRepeatNothing(t *testing.T) {
 			t.Run(fmt.Sprint(name, " at ", apart), func(t *testing.T) {
 				bubble.Test(t, func(t *testing.T) {
 					s := emptySite(t, 4)
-					s.placeTopic("events", "1,2,3")
+					s.placeEvents()
 					bubble.SetDistances(bubble.Distances{Brokers: apart})
 					stop := s.countUp(s.writerWith(acks, "events"))
 					for _, line := range []string{
@@ -184,7 +190,7 @@ func TestMovesOfLeadershipLoseAndRepeatNothing(t *testing.T) {
 func TestRollingRestartRepeatsNothingWithAcksOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := emptySite(t, 3)
-		s.placeTopic("events", "1,2,3")
+		s.placeEvents()
 		stop := s.countUp(s.writerWith(kgo.LeaderAck(), "events"))
 		for n := 1; n <= 3; n++ {
 			s.Sluice(fmt.Sprint("partition leader events/0 ", n))
@@ -200,7 +206,7 @@ func TestRollingRestartRepeatsNothingWithAcksOne(t *testing.T) {
 func TestRestartedLeaderForwardsAndCounts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := emptySite(t, 3, "auto.leader.rebalance.enable=false")
-		s.placeTopic("events", "1,2,3")
+		s.placeEvents()
 		s.Stop(1)
 		s.Start(1)
 		s.Healthy()
@@ -226,7 +232,7 @@ func TestForwardedBatchPassesTheChecksOfADirectOne(t *testing.T) {
 		site.Must(t, os.WriteFile(secret, []byte("the secret of the brokers"), 0o600))
 		s := emptySite(t, 3, "sluice.peer.secret.file="+secret, "allow.everyone.if.no.acl.found=true",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-		s.placeTopic("events", "1,2,3", "-c max.message.bytes=2000000")
+		s.placeEvents("-c max.message.bytes=2000000")
 		s.Sluice("partition leader events/0 2")
 
 		large := "100" + strings.Repeat(" ", 1_500_000) // It exceeds a call between brokers.
@@ -240,5 +246,20 @@ func TestForwardedBatchPassesTheChecksOfADirectOne(t *testing.T) {
 		if got := strings.Fields(s.Sluice("consume -e events")); !slices.Equal(got, site.Numbers(0, 101)) {
 			t.Errorf("the topic has %v", got)
 		}
+	})
+}
+
+func TestBrokerThatNeverLedForwardsNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 4)
+		s.Sluice("topic create fresh -p 1 -r 3")
+		leader := s.Leader("fresh")
+		for i, b := range s.Brokers {
+			if b != leader {
+				s.sendWithoutAcks(i+1, "fresh", "dropped")
+			}
+		}
+		s.Await(`(?s)(NOT_LEADER_FOR_PARTITION.*){3}`, "cluster clients batch_dropped -o json")
+		s.Expect(0, "^$", "consume -e fresh")
 	})
 }
