@@ -1,5 +1,3 @@
-package compat;
-
 import java.io.BufferedReader;
 import java.io.FileReader;
 import java.io.InputStreamReader;
