@@ -14,7 +14,7 @@ TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/sluice/tools
 checksum = $(firstword $(shell cksum <$(1)))
 LINT_VERSION := v2.16.0
 LINT := $(TOOLS)/golangci-lint-$(LINT_VERSION)/golangci-lint
-ZENSICAL := $(TOOLS)/zensical-$(call checksum,compat/site/requirements.txt)
+ZENSICAL := $(TOOLS)/zensical-$(call checksum,compat/programs/site/requirements.txt)
 AZURITE_PINS := log/remotetest/azurite/testdata
 AZURITE := $(TOOLS)/azurite-$(call checksum,$(AZURITE_PINS)/package-lock.json)
 # Later versions of SeaweedFS enable telemetry by default.
@@ -29,22 +29,22 @@ SLUICE_NGINX ?= $(NGINX)/sbin/nginx
 GO_DIRS := doc.go docs kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
-FOREIGN := /compat/(clients|chaos|upgrade|platforms)(/|$$)
+FOREIGN := /compat/suites/(clients|chaos|upgrade|platforms)(/|$$)
 # Most tests of these packages run whole clusters in process, in virtual time. The names of the others end in OnBinary.
-CLUSTER := $(addprefix ./compat/,combination operations queues security mirror schemas tiering views internaltopics transactions prepared zones isolation)
+CLUSTER := $(addprefix ./compat/suites/,combination operations queues security mirror schemas tiering views internaltopics transactions prepared zones isolation)
 # The tests of these need the built binary or another program, except the console's that are named …InBubble.
-E2E := $(addprefix ./compat/,console rolling crash diff docs) ./cmd/sluice/broker/features/objects/objectstore
+E2E := $(addprefix ./compat/suites/,console rolling crash diff docs) ./cmd/sluice/broker/features/objects/objectstore
 # These take the built binary to its limits of memory and size.
-LIMITS := $(addprefix ./compat/,memory scale)
+LIMITS := $(addprefix ./compat/suites/,memory scale)
 # make test runs these without a build tag, so it reuses what make build has compiled.
 QUICK := $(addsuffix /...,./kafkaproto ./log ./replica ./controller ./txn ./cmd/sluice/broker/api ./cmd/sluice/broker/assembly ./cmd/sluice/broker/access ./cmd/sluice/broker/forward)
 # make test-rest runs what no other target does. make verify runs compat/tidy, and the tests of log/iolock need the tag.
-ELSEWHERE = $(shell $(GO) list $(QUICK) $(CLUSTER) $(E2E) $(LIMITS) ./compat/smoke ./compat/tidy)
+ELSEWHERE = $(shell $(GO) list $(QUICK) $(CLUSTER) $(E2E) $(LIMITS) ./compat/suites/smoke ./compat/tidy)
 REST = $(filter-out $(ELSEWHERE),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)')) ./log/iolock
 
 # The tests of CLUSTER that also run under the race detector: a pattern, and the packages in which it matches.
 RACE_SAMPLE := ShareGroupsSurviveKills|TestQueueCommands|StandbyTakesOver|SecuredMirror|UploadsSurviveKilledLeaders|RestoreAfterFailures|TestFailover
-RACE_SAMPLE_PACKAGES := $(addprefix ./compat/,queues mirror tiering schemas)
+RACE_SAMPLE_PACKAGES := $(addprefix ./compat/suites/,queues mirror tiering schemas)
 
 # franz-go needs this tag in a synctest bubble. Except for make test, the targets that test or vet many packages all set it, and so share what is compiled.
 TAG := synctests
@@ -52,7 +52,7 @@ TAG := synctests
 TEST := $(GO) test -vet=off -tags $(TAG)
 
 # Kafka's own tools: a script that runs each by its name, or a folder of kafka-*.sh.
-KAFKA ?= $(abspath compat/kafka/kafka)
+KAFKA ?= $(abspath compat/rigs/kafka/kafka)
 
 FUZZTIME ?= 20s
 
@@ -93,7 +93,7 @@ TEST_FLAGS = -p $(TEST_JOBS) $(if $(FULL),,-short)
 
 test: build ## the tests of the libraries and the request path, then the main job on three brokers (FULL=1 for all seeds)
 	@$(GO) test -vet=off $(TEST_FLAGS) $(QUICK); status=$$?; \
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 ./compat/smoke && exit $$status
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 ./compat/suites/smoke && exit $$status
 
 test-all: test test-rest cluster ## all tests that need only Go
 
@@ -108,7 +108,7 @@ CLUSTER_TEST = $(TEST) -count=1 -timeout $(CLUSTER_TIMEOUT) -parallel $(CORES) -
 cluster: ## the features on whole clusters, in process and in virtual time
 	@export SLUICE_BIN=only-tests-named-OnBinary-may-use-it; \
 	$(CLUSTER_TEST) -skip OnBinary $(CLUSTER); status=$$?; \
-	$(CLUSTER_TEST) -run InBubble ./compat/console && exit $$status
+	$(CLUSTER_TEST) -run InBubble ./compat/suites/console && exit $$status
 
 WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WEED=$(SLUICE_WEED)
 E2E_TEST = $(WITH_STORES) SLUICE_NGINX=$(SLUICE_NGINX) SLUICE_BIN=$(abspath $(BIN)) $(TEST) -count=1 -parallel 4 -timeout 20m
@@ -131,16 +131,16 @@ verify: ## formatting, vet, repository rules, generated docs
 	out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; status=1; }; \
 	$(GO) vet -tags $(TAG),kafka,upgrade ./... || status=1; \
 	$(TEST) ./compat/tidy || status=1; \
-	$(TEST) -run 'Generated|Links|Parse|Replace|WordBudget' ./compat/docs && exit $$status
+	$(TEST) -run 'Generated|Links|Parse|Replace|WordBudget' ./compat/suites/docs && exit $$status
 
 generate: ## regenerate the docs tables that derive from the code
-	$(GO) test -count=1 ./compat/docs -run TestGenerated -update
+	$(GO) test -count=1 ./compat/suites/docs -run TestGenerated -update
 	$(GO) test -count=1 ./cmd/sluice/cli ./cmd/sluice/calls/health -run TestGenerated -update
 	$(GO) test -count=1 ./compat/tidy -update
 
 schema: ## regenerate the request layouts from Kafka's message definitions (needs a JDK and Maven)
-	$(GO) run ./compat/kafka/schemagen "$$(compat/kafka/kafka install)"/kafka-clients-*.jar \
-		"$$(KAFKA_VERSION=3.9.1 compat/kafka/kafka install)"/kafka-clients-*.jar cmd/sluice/broker/api/internal/schema
+	$(GO) run ./compat/rigs/kafka/schemagen "$$(compat/rigs/kafka/kafka install)"/kafka-clients-*.jar \
+		"$$(KAFKA_VERSION=3.9.1 compat/rigs/kafka/kafka install)"/kafka-clients-*.jar cmd/sluice/broker/api/internal/schema
 
 tidy: ## go.mod and go.sum hold what is imported, no more
 	$(GO) mod tidy -diff
@@ -161,7 +161,7 @@ RACE_SKIP = $(shell sed '/^\#/d' $(RACE_SKIPPED) | paste -sd '|' -)
 # CORE=1 also omits the packages that import none of these, even in tests. Their callers still run them under the detector.
 RACE_IMPORTS := $(if $(CORE),[ ](sync|sync/atomic|testing/synctest)[ ],.)
 WITH_IMPORTS := {{.ImportPath}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}} .
-RACE_PACKAGES = $(shell $(GO) list -f '$(WITH_IMPORTS)' ./... | grep -E '$(RACE_IMPORTS)' | cut -d' ' -f1 | grep -vE '$(RACE_OMITTED)') ./compat/mainjob
+RACE_PACKAGES = $(shell $(GO) list -f '$(WITH_IMPORTS)' ./... | grep -E '$(RACE_IMPORTS)' | cut -d' ' -f1 | grep -vE '$(RACE_OMITTED)') ./compat/suites/mainjob
 RACE_TEST := $(TEST) -race -timeout 25m
 
 # By default, each test binary sleeps for a second before it exits.
@@ -212,20 +212,20 @@ releases: ## build the latest release, which make upgrade runs, unless it is und
 	GO="$(GO)" compat/release.sh $(lastword $(RELEASED))
 
 upgrade: build ## rolling upgrade from the latest release and rollback, under load; opens the data of every release
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 30m ./compat/upgrade
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 30m ./compat/suites/upgrade
 
 upgrade-all: build ## also the tests that build the older releases (needs a JDK and Maven)
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 60m -tags upgrade ./compat/upgrade ./compat/prepared
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 60m -tags upgrade ./compat/suites/upgrade ./compat/suites/prepared
 	SLUICE_BIN=$(abspath $(BIN)) REPAIR=1 compat/run import
 
 darwin: ## type-check all code and tests for macOS on arm64
-	$(TEST) -count=1 -timeout 60m -run Darwin ./compat/platforms
+	$(TEST) -count=1 -timeout 60m -run Darwin ./compat/suites/platforms
 
 arm64: ## write, kill and read with the binary for Linux on arm64 (needs qemu-user)
-	$(TEST) -count=1 -timeout 30m -run ARM64 ./compat/platforms
+	$(TEST) -count=1 -timeout 30m -run ARM64 ./compat/suites/platforms
 
-archives: build ## write a release's data to compat/upgrade/testdata, if it is not there (RELEASE=commit, by default the latest)
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 30m -tags upgrade -run TestNewArchives/$(or $(RELEASE),$(lastword $(RELEASED))) ./compat/upgrade -save
+archives: build ## write a release's data to compat/suites/upgrade/testdata, if it is not there (RELEASE=commit, by default the latest)
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 30m -tags upgrade -run TestNewArchives/$(or $(RELEASE),$(lastword $(RELEASED))) ./compat/suites/upgrade -save
 
 fuzz: ## every fuzz target, for FUZZTIME each (20s)
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh
@@ -234,81 +234,81 @@ fuzz-build: ## only compile the fuzz targets, into FUZZDIR, where make fuzz then
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh build
 
 bench: ## benchmarks with allocations
-	$(GO) test -run '^$$' -bench . -benchmem -count $(or $(COUNT),1) $(shell $(GO) list ./... | grep -v /compat/) ./compat/bench
+	$(GO) test -run '^$$' -bench . -benchmem -count $(or $(COUNT),1) $(shell $(GO) list ./... | grep -v /compat/) ./compat/programs/bench
 
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
-	$(GO) run ./compat/bench $(BENCH)
+	$(GO) run ./compat/programs/bench $(BENCH)
 
 bench-manual: build $(SEAWEEDFS)/installed ## the figures of the README and the benchmark pages, as root, in about three hours on an idle machine (PARTS="local zones")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
-	@GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) BENCH="$(BENCH)" compat/bench/manual.sh $(PARTS)
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
+	@GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) BENCH="$(BENCH)" compat/programs/bench/manual.sh $(PARTS)
 
 bench-deployed: $(if $(SLUICE_BIN),,build) ## three secured brokers of each under three clients, and the chart bin/deployed.svg, in about 30 minutes (BENCH="-only Java")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
-	@SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) BENCH="$(BENCH)" compat/bench/manual.sh deployed
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
+	@SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) BENCH="$(BENCH)" compat/programs/bench/manual.sh deployed
 
 bench-volume: build ## both brokers on XFS with a cloud volume's limits, as root, in about 15 minutes (BENCH="-pairs 3 -only JSON")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -volume -pairs 1 $(BENCH)
 
 bench-full: build ## starts, memory and routine work of a broker with 2,000 partitions, on the cloud volume, as root (BENCH="-only crash")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -full -pairs 1 $(BENCH)
 
 bench-overload: $(if $(SLUICE_BIN),,build) ## a small application beside bulk loads, on both brokers, as root, in about 30 minutes (BENCH="-only links")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -overload -pairs 1 $(BENCH)
 
 bench-distance: $(if $(SLUICE_BIN),,build) ## three brokers of each, 1, 30 and 70 ms apart, as root, in about 20 minutes (BENCH="-distances 150 -only transactions")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -distances 1,30,70 -pairs 1 -warm 20m $(BENCH)
 
 bench-zones: $(if $(SLUICE_BIN),,build) $(SEAWEEDFS)/installed ## replication between three zones, directly and through the bucket, as root, in 15 minutes (BENCH="-only steady")
-	-compat/bench/zones_clients/run install
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	-compat/programs/bench/zones_clients/run install
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) bin/bench -zones $(BENCH)
 
 bench-age: $(if $(SLUICE_BIN),,build) ## CPU and heap after one and ten weeks of history; fails if they grow too much (BENCH="-age-scale 0.05")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
 	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -age $(BENCH)
 
 diff: ## responses compared field by field with those recorded from Apache Kafka 4.4
-	$(GO) test -count=1 ./compat/diff
+	$(GO) test -count=1 ./compat/suites/diff
 
 chaos: build ## three and five brokers through two minutes of faults (as root: network namespaces, full disks)
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m -v ./compat/chaos
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m -v ./compat/suites/chaos
 
 drill: $(if $(SLUICE_BIN),,build) ## how long real clients wait in each failure of a broker, as root, in 20 minutes (DRILL="-systems kafka,sluice -faults kill")
-	SLUICE_BIN=$(abspath $(or $(SLUICE_BIN),$(BIN))) compat/drill/run $(DRILL)
+	SLUICE_BIN=$(abspath $(or $(SLUICE_BIN),$(BIN))) compat/suites/drill/run $(DRILL)
 
 drill-short: DRILL = -faults isolate -watch 15s -grace 90s -apps '^([a-z-]+(.all)?|franz-go.rack|java.share|kcat.single)$$'
 drill-short: drill ## each client must write and read while its broker is cut off from its peers (as root; about a minute)
 
 xa: build ## two-phase commit with Postgres through kill -9 of each participant (needs Debian's postgresql)
-	cd compat/xa && $(GO) vet ./... && SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -v .
+	cd compat/suites/xa && $(GO) vet ./... && SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -v .
 
 soak: ## the randomized tests at full length (SOAK="-only kill")
-	$(GO) run ./compat/soak $(SOAK)
+	$(GO) run ./compat/programs/soak $(SOAK)
 
 compat: build ## third-party clients and tools against the built broker (installs them under ~/.cache/sluice; SUITES="go java")
 	@SLUICE_BIN=$(abspath $(BIN)) compat/run $(SUITES); status=$$?; \
 	command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! SKIPPED tutorial: no JVM, or no Kafka's tools at $(KAFKA)"; exit $$status; }; \
-	SLUICE_BIN=$(abspath $(BIN)) SLUICE_README="$(KAFKA)" $(GO) test -vet=off -count=1 -run Readme ./compat/docs && exit $$status
+	SLUICE_BIN=$(abspath $(BIN)) SLUICE_README="$(KAFKA)" $(GO) test -vet=off -count=1 -run Readme ./compat/suites/docs && exit $$status
 
 kafka-tests: export PATTERN := $(value RUN)
 kafka-tests: $(if $(SLUICE_BIN),,build) ## Apache Kafka's own integration tests (needs Linux, a JDK and Maven; RUN=Class#method, KAFKA_TESTS="-replicated" or "-kafka")
-	$(GO) run ./compat/kafkatests -bin $(or $(SLUICE_BIN),$(BIN)) $(KAFKA_TESTS) $${PATTERN:+"$$PATTERN"}
+	$(GO) run ./compat/suites/kafkatests -bin $(or $(SLUICE_BIN),$(BIN)) $(KAFKA_TESTS) $${PATTERN:+"$$PATTERN"}
 
 kafka-tests-short: KAFKA_TESTS = -short -jobs 3 $(SLUICE_ARTIFACTS:%=-out %/kafka-tests)
 kafka-tests-short: kafka-tests ## the fixed part of them that CI runs, in under five minutes
 
 kafka-tests-install: ## only fetch their jars and compile their harness, under ~/.cache/sluice
-	$(GO) run ./compat/kafkatests -install
+	$(GO) run ./compat/suites/kafkatests -install
 
 site: ## the manual as a static website with search, in bin/site; fails on a broken link (needs the Python of .python-version)
-	compat/clients/venv $(ZENSICAL) compat/site/requirements.txt
+	compat/suites/clients/venv $(ZENSICAL) compat/programs/site/requirements.txt
 	rm -rf bin/site bin/site-source
-	$(ZENSICAL)/bin/python compat/site/stage.py bin/site-source
+	$(ZENSICAL)/bin/python compat/programs/site/stage.py bin/site-source
 	cd bin/site-source && $(ZENSICAL)/bin/zensical build --strict
 	mv bin/site-source/html bin/site && rm -r bin/site-source
 	@echo "to read it: python3 -m http.server -b 127.0.0.1 -d bin/site"

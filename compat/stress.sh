@@ -24,8 +24,8 @@ trap 'exit 130' INT TERM
 needs_binary() {
   local deps
   deps=$("$go" list -deps -test "$package")
-  grep -q '/compat/cluster$' <<<"$deps" || return
-  ! grep -q '/compat/internal/bubble$' <<<"$deps" || [[ $(cd "$dir" && "$work/test" -test.list "${pattern%%/*}") == *OnBinary* ]]
+  grep -q '/compat/rigs/cluster$' <<<"$deps" || return
+  ! grep -q '/compat/rigs/bubble$' <<<"$deps" || [[ $(cd "$dir" && "$work/test" -test.list "${pattern%%/*}") == *OnBinary* ]]
 }
 # Without SLUICE_BIN, each run would link the broker again.
 if [ -z "${SLUICE_BIN:-}" ] && needs_binary; then

@@ -14,7 +14,7 @@ import (
 // so a test that needs one must have the suffix.
 func TestFewTestsOnBinary(t *testing.T) {
 	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
-	list := regexp.MustCompile(`(?m)^CLUSTER := \$\(addprefix \./compat/,(.*)\)$`).FindSubmatch(makefile)
+	list := regexp.MustCompile(`(?m)^CLUSTER := \$\(addprefix \./compat/suites/,(.*)\)$`).FindSubmatch(makefile)
 	if list == nil {
 		t.Fatalf("the Makefile has no list CLUSTER: %v", err)
 	}
@@ -27,7 +27,7 @@ func TestFewTestsOnBinary(t *testing.T) {
 		}
 	}
 	for name := range strings.FieldsSeq(string(list[1])) {
-		switch folder := "compat/" + name; {
+		switch folder := "compat/suites/" + name; {
 		case counts[folder] == 0 && name != "internaltopics": // It is no feature.
 			t.Errorf("%s has no test on the binary", folder)
 		case counts[folder] > 1:
@@ -40,12 +40,12 @@ func TestFewTestsOnBinary(t *testing.T) {
 // cluster selects it in one.
 func TestBubbleSuffixOnlyInConsole(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.folder == "compat/console" {
+		if s.folder == "compat/suites/console" {
 			continue
 		}
 		for _, d := range s.file.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && strings.HasPrefix(f.Name.Name, "Test") && strings.Contains(f.Name.Name, "InBubble") {
-				t.Errorf("%s: rename %s, because InBubble is reserved for compat/console", s.name, f.Name.Name)
+				t.Errorf("%s: rename %s, because InBubble is reserved for compat/suites/console", s.name, f.Name.Name)
 			}
 		}
 	}

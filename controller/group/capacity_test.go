@@ -14,7 +14,7 @@ import (
 	"github.com/sluicelog/sluice/log/producer"
 )
 
-// The memory of Apache Kafka 4.4.0 on OpenJDK 17, as "compat/kafka/kafka start" runs it. The live heap is the total of
+// The memory of Apache Kafka 4.4.0 on OpenJDK 17, as "compat/rigs/kafka/kafka start" runs it. The live heap is the total of
 // "jcmd PID GC.class_histogram", before and after a client created the things. Ids have 16 characters.
 const (
 	kafkaOutsideHeap = 176 << 20   // anonymous memory in /proc/PID/smaps

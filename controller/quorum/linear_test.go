@@ -116,7 +116,7 @@ func alter(c *Controller, in change, validate bool) error {
 // TestLinearizable: admins on all brokers change a topic for the version they have read, while brokers are cut
 // off and restarted and answers are lost. One order of all that was answered explains it.
 //
-// The goroutines are real, over a network in memory. compat/sim has the same question put to controllers that it
+// The goroutines are real, over a network in memory. compat/suites/sim has the same question put to controllers that it
 // steps, with disks that forget.
 func TestLinearizable(t *testing.T) {
 	for seed := range uint64(4) {

@@ -9,7 +9,7 @@
 //	Recover ────────► token ───► is it in the database? then End(true), else End(false)
 //
 // The example below is all of it. docs/develop/transactions.md has the table of what happens at each crash, and
-// compat/xa a service that does it with PREPARE TRANSACTION on the side of the database as well.
+// compat/suites/xa a service that does it with PREPARE TRANSACTION on the side of the database as well.
 //
 // Invariants:
 //

@@ -21,7 +21,7 @@ import (
 
 const kafkaTranscripts = "testdata/kafka"
 
-// kafkaCase is a command and Kafka's result, in the format that compat/kafka/record-tools describes.
+// kafkaCase is a command and Kafka's result, in the format that compat/rigs/kafka/record-tools describes.
 type kafkaCase []string
 
 func (c kafkaCase) tagged(tag string) (texts []string) {

@@ -140,7 +140,7 @@ var changing = []struct {
 	{regexp.MustCompile(`(?m)^REBALANCE .*\n(\w+ ago .*\n)+(  to do: .*\n)*`), "REBALANCES\n"},
 	{regexp.MustCompile(`("rebalances": )\[[^\]]*\]`), "${1}REBALANCES"},
 	{regexp.MustCompile(`(wrote|covers the last) \d+ s`), "${1} N s"},
-	// These have ports and ages. TestHealthNamesOpenListeners of compat/security checks them.
+	// These have ports and ages. TestHealthNamesOpenListeners of compat/suites/security checks them.
 	{regexp.MustCompile(`(?m)^open: listener .*\n|(?s),\n  "open_listeners": \[\n.*?\n  \]`), ""},
 	// Leaders report their rates every few seconds.
 	{regexp.MustCompile(`("traffic": )\[[^\]]*\]`), "${1}TRAFFIC"},

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
-// TestRestoreClusterWithoutObjectStorage has the cases that need no bucket. The others are in compat/tiering.
+// TestRestoreClusterWithoutObjectStorage has the cases that need no bucket. The others are in compat/suites/tiering.
 func TestRestoreClusterWithoutObjectStorage(t *testing.T) {
 	c := newRig(t, rigOptions{}).dial()
 	for action, want := range map[restore.Action]*kerr.Error{

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 )
 
-// TestRemoteStorageWithoutABucket: compat/tiering has the cases with one.
+// TestRemoteStorageWithoutABucket: compat/suites/tiering has the cases with one.
 func TestRemoteStorageWithoutABucket(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	r.create("t", 1)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// compat/diff/testdata/kafka3.txt compares the versions that Kafka 4 removed with Kafka 3.9. These tests cover what Kafka lacks.
+// compat/suites/diff/testdata/kafka3.txt compares the versions that Kafka 4 removed with Kafka 3.9. These tests cover what Kafka lacks.
 
 func TestListOffsetsV0OfView(t *testing.T) {
 	r := newRig(t, rigOptions{})

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
-// advice returns the actions for an unhealthy cluster. The tests in compat/operations carry them out.
+// advice returns the actions for an unhealthy cluster. The tests in compat/suites/operations carry them out.
 func (v *View) advice() []string {
 	out := append(v.controllerAdvice(), v.brokerAdvice()...)
 	for _, g := range v.groupBy(v.partitionAdvice) {

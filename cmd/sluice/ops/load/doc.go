@@ -1,5 +1,5 @@
 // Package load generates produce, consume and end-to-end loads for any Kafka-compatible cluster. Both `sluice bench`
-// and the comparison with Kafka in compat/bench use it.
+// and the comparison with Kafka in compat/programs/bench use it.
 //
 // Latency is measured from the moment a record is passed to the client, with this process's monotonic clock. If the
 // cluster cannot sustain Options.Rate, the client's buffer fills and Result shows a lower rate.

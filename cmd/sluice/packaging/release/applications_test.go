@@ -18,7 +18,7 @@ import (
 
 const bootstrapService = "sluice.test.svc.cluster.local:9092"
 
-// applications write numbers and read them back with real clients at their defaults. The Go clients are those of compat/drill.
+// applications write numbers and read them back with real clients at their defaults. The Go clients are those of compat/suites/drill.
 type applications struct {
 	k       *kubelet
 	workers sync.WaitGroup
@@ -42,7 +42,7 @@ type tally struct {
 func (k *kubelet) underLoad(round string, action func()) {
 	a := &applications{k: k, tallies: map[string]*tally{}}
 	program := k.dir + "/clients"
-	tool(k.t, "go", "-C", checkout.root+"/compat/clients/go", "build", "-o", program, "./drill")
+	tool(k.t, "go", "-C", checkout.root+"/compat/suites/clients/go", "build", "-o", program, "./drill")
 
 	args, kcatTopic := []string{program, bootstrapService}, "kcat-"+round
 	for _, topic := range []string{"franz-go", "sarama", "kafka-go", kcatTopic} {

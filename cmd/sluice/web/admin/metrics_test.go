@@ -298,10 +298,10 @@ func (s *scrape) checkNames() {
 	maps.DeleteFunc(want, func(name, _ string) bool {
 		return strings.HasPrefix(name, "sluice_tls_") || strings.HasPrefix(name, "sluice_share_") ||
 			strings.HasPrefix(name, "sluice_quota_") || name == "sluice_logins_total" || name == "sluice_problems" ||
-			strings.HasPrefix(name, "sluice_mirror_") || // compat/mirror scrapes these
-			strings.HasPrefix(name, "sluice_remote_") || strings.Contains(name, "metrics_remote") || // compat/tiering scrapes these
-			name == "sluice_acked_retention_unfinished_deleted_total" || // compat/queues scrapes it
-			strings.HasPrefix(name, "sluice_replication_") || // compat/zones scrapes these
+			strings.HasPrefix(name, "sluice_mirror_") || // compat/suites/mirror scrapes these
+			strings.HasPrefix(name, "sluice_remote_") || strings.Contains(name, "metrics_remote") || // compat/suites/tiering scrapes these
+			name == "sluice_acked_retention_unfinished_deleted_total" || // compat/suites/queues scrapes it
+			strings.HasPrefix(name, "sluice_replication_") || // compat/suites/zones scrapes these
 			name == "sluice_cross_rack_bytes_total" || // package node scrapes it
 			name == "sluice_redrive_pending_dead_letters" || // likewise
 			strings.HasPrefix(name, "sluice_peer_") || strings.HasPrefix(name, "sluice_view_") // there are none

@@ -57,7 +57,7 @@ func recordKafkaNames(t *testing.T) {
 		lines = append(lines, strings.Join(rules, ","))
 	}
 
-	jars, err := exec.Command("../../../../../compat/kafka/kafka", "classpath").Output()
+	jars, err := exec.Command("../../../../../compat/rigs/kafka/kafka", "classpath").Output()
 	check(t, err)
 	java := exec.Command("java", "-cp", strings.TrimSpace(string(jars)), "testdata/KerberosNames.java")
 	java.Stdin = strings.NewReader(strings.Join(lines, "\n"))

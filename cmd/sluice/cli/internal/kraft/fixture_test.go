@@ -77,7 +77,7 @@ func batchAt(offset kafkaproto.Offset, values ...[]byte) batch.Batch {
 	return built
 }
 
-// directory is a small Kafka data directory. compat/mirror tests those that a real broker writes.
+// directory is a small Kafka data directory. compat/suites/mirror tests those that a real broker writes.
 type directory struct {
 	t  *testing.T
 	fs *vfs.PowerFS

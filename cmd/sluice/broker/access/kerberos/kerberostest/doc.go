@@ -1,5 +1,5 @@
 // Package kerberostest issues keytabs and tickets for tests, and serves as a KDC. It builds its messages with gokrb5's
-// declarations, which package kerberos does not use. compat/clients/kerberos tests with a real KDC.
+// declarations, which package kerberos does not use. compat/suites/clients/kerberos tests with a real KDC.
 //
 // Invariant: a key depends only on its principal, version and type, so keytabs and tickets need no shared state.
 //

@@ -1,3 +1,0 @@
-// Package mirror tests moving data between clusters. The tests with the build tag "kafka" need Apache Kafka;
-// compat/clients/mirror runs them.
-package mirror
