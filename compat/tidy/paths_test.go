@@ -16,7 +16,7 @@ var byPath = regexp.MustCompile(`^(vfs\.OS|filepath\.(Walk|WalkDir|Glob)|` +
 
 // storageFolders hold the code that works in a locked directory.
 var storageFolders = regexp.MustCompile(`^(log|replica|controller|txn|` +
-	`cmd/sluice/(api|assembly|internal/features|internal/host|cli/internal/(kraft|overlay|unclean)))/`)
+	`cmd/sluice/(broker/(api|assembly|features|forward|host)|cli/internal/(kraft|overlay|unclean)))/`)
 
 // mayUsePaths lists the folders and files among those that may use paths, with the reason.
 var mayUsePaths = map[string]string{

@@ -165,7 +165,7 @@ func measureIdle() idleCost {
 // waits: the bounded history of rates and decisions, the bounded rows of the client history, and ten minutes of deleted
 // topic ids.
 var notCounted = regexp.MustCompile(
-	`franz-go/pkg/kgo|cli\.\(\*env\)\.root|ext/activity\.|uses\.\(\*Recorder\)\.Note|liveness\.\(\*Machine\)\.DropTopic`)
+	`franz-go/pkg/kgo|cli\.\(\*env\)\.root|calls/activity\.|clienthistory\.\(\*Recorder\)\.Note|liveness\.\(\*Machine\)\.DropTopic`)
 
 // brokersHeap estimates the live heap from the memory profile.
 func brokersHeap() (bytes int) {
