@@ -74,7 +74,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-libraries race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench bench-kafka bench-manual bench-deployed bench-volume bench-full bench-overload bench-distance bench-zones bench-age diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-libraries race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -233,44 +233,26 @@ fuzz: ## every fuzz target, for FUZZTIME each (20s)
 fuzz-build: ## only compile the fuzz targets, into FUZZDIR, where make fuzz then finds them
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh build
 
-bench: ## benchmarks with allocations
+# The cases of make bench that compare brokers. docs/contributing/benchmarks.md describes them.
+BENCH_kafka = bin/bench $(BENCH)
+BENCH_volume = bin/bench -volume -pairs 1 $(BENCH)
+BENCH_full = bin/bench -full -pairs 1 $(BENCH)
+BENCH_overload = bin/bench -overload -pairs 1 $(BENCH)
+BENCH_distance = bin/bench -distances 1,30,70 -pairs 1 -warm 20m $(BENCH)
+BENCH_age = bin/bench -age $(BENCH)
+BENCH_zones = { compat/programs/bench/zones_clients/run install; bin/bench -zones $(BENCH); }
+BENCH_deployed = BENCH="$(BENCH)" compat/programs/bench/manual.sh deployed
+BENCH_manual = BENCH="$(BENCH)" compat/programs/bench/manual.sh $(PARTS)
+
+bench: ## the Go benchmarks; or a comparison: CASE=kafka, deployed, volume, full, overload, distance, zones, age or manual (BENCH="-only consume")
+ifdef CASE
+	$(if $(BENCH_$(CASE)),,$(error there is no benchmark named $(CASE)))
+	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
+	export GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED); $(BENCH_$(CASE))
+bench: $(if $(SLUICE_BIN),,build) $(if $(filter zones manual,$(CASE)),$(SEAWEEDFS)/installed)
+else
 	$(GO) test -run '^$$' -bench . -benchmem -count $(or $(COUNT),1) $(shell $(GO) list ./... | grep -v /compat/) ./compat/programs/bench
-
-bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
-	$(GO) run ./compat/programs/bench $(BENCH)
-
-bench-manual: build $(SEAWEEDFS)/installed ## the figures of the README and the benchmark pages, as root, in about three hours on an idle machine (PARTS="local zones")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
-	@GO="$(GO)" SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) BENCH="$(BENCH)" compat/programs/bench/manual.sh $(PARTS)
-
-bench-deployed: $(if $(SLUICE_BIN),,build) ## three secured brokers of each under three clients, and the chart bin/deployed.svg, in about 30 minutes (BENCH="-only Java")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
-	@SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) BENCH="$(BENCH)" compat/programs/bench/manual.sh deployed
-
-bench-volume: build ## both brokers on XFS with a cloud volume's limits, as root, in about 15 minutes (BENCH="-pairs 3 -only JSON")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
-	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -volume -pairs 1 $(BENCH)
-
-bench-full: build ## starts, memory and routine work of a broker with 2,000 partitions, on the cloud volume, as root (BENCH="-only crash")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
-	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -full -pairs 1 $(BENCH)
-
-bench-overload: $(if $(SLUICE_BIN),,build) ## a small application beside bulk loads, on both brokers, as root, in about 30 minutes (BENCH="-only links")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
-	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -overload -pairs 1 $(BENCH)
-
-bench-distance: $(if $(SLUICE_BIN),,build) ## three brokers of each, 1, 30 and 70 ms apart, as root, in about 20 minutes (BENCH="-distances 150 -only transactions")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
-	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -distances 1,30,70 -pairs 1 -warm 20m $(BENCH)
-
-bench-zones: $(if $(SLUICE_BIN),,build) $(SEAWEEDFS)/installed ## replication between three zones, directly and through the bucket, as root, in 15 minutes (BENCH="-only steady")
-	-compat/programs/bench/zones_clients/run install
-	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
-	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) SLUICE_WEED=$(SLUICE_WEED) bin/bench -zones $(BENCH)
-
-bench-age: $(if $(SLUICE_BIN),,build) ## CPU and heap after one and ten weeks of history; fails if they grow too much (BENCH="-age-scale 0.05")
-	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench
-	SLUICE_BIN=$(or $(SLUICE_BIN),$(abspath $(BIN))) bin/bench -age $(BENCH)
+endif
 
 diff: ## responses compared field by field with those recorded from Apache Kafka 4.4
 	$(GO) test -count=1 ./compat/suites/diff

@@ -1,7 +1,7 @@
 // Command bench puts the same franz-go load on this broker and on Apache Kafka in turn and prints
 // what each needed for it, as ratios.
 //
-//	make bench-kafka ──▶ bench ──exec──▶ sluice serve (one, or three)    one case: A B A B …, a topic each
+//	make bench CASE=kafka ──▶ bench ──exec──▶ sluice serve (one, or three)    one case: A B A B …, a topic each
 //	                       │  └──exec──▶ Kafka, as many (warmed up)
 //	                       └──exec──▶ bench load ──TCP──▶ the one whose turn it is
 //	                                     └── /proc/PID/stat of its brokers at both ends of the spell

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures every figure of the README and the benchmark pages; see `make bench-manual`. The arguments choose parts, and
+# Measures every figure of the README and the benchmark pages; see `make bench CASE=manual`. The arguments choose parts, and
 # $BENCH adds flags for bin/bench. A failed part does not end the run, but sets the exit status.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit

@@ -23,7 +23,7 @@ const (
 	coldBytes = 128 << 10
 )
 
-// Volume has the limits of a cloud volume, like that of "make bench-volume".
+// Volume has the limits of a cloud volume, like that of "make bench CASE=volume".
 type Volume struct {
 	BytesPerSecond, IOPS float64
 	Latency              time.Duration
