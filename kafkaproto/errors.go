@@ -59,6 +59,14 @@ func Message(err error) *string {
 	return clip(&s)
 }
 
+// ErrorOf is the inverse of Code and Message.
+func ErrorOf(code int16, message *string) error {
+	if code == 0 || message == nil {
+		return kerr.ErrorForCode(code)
+	}
+	return &Fault{Kafka: kerr.TypedErrorForCode(code), Text: *message}
+}
+
 // clip keeps both ends, because a message that quotes a client's input usually gives the reason after it.
 func clip(text *string) *string {
 	const omission = " [...] "

@@ -40,8 +40,5 @@ func send(ctx context.Context, client kmsg.Requestor, req *Request) ([]Status, e
 		return nil, err
 	}
 	resp := raw.(*Response)
-	if resp.ErrorCode != 0 && resp.ErrorMessage != nil {
-		return resp.Mirrors, kafkaproto.Faultf(kerr.TypedErrorForCode(resp.ErrorCode), "%s", *resp.ErrorMessage)
-	}
-	return resp.Mirrors, kerr.ErrorForCode(resp.ErrorCode)
+	return resp.Mirrors, kafkaproto.ErrorOf(resp.ErrorCode, resp.ErrorMessage)
 }

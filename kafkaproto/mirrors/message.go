@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/sluicelog/sluice/kafkaproto/internal/envelope"
 )
 
 // Key is the API key of Mirrors.
@@ -34,7 +34,8 @@ const (
 
 // Request is Mirrors, version 0.
 type Request struct {
-	version0
+	api
+	envelope.Request[Response]
 	Action Action `json:"action"`
 	// Name may be empty for Describe, which then returns every mirror without its partitions.
 	Name string `json:"name,omitempty"`
@@ -82,7 +83,8 @@ type SASL struct {
 
 // Response is the response to Mirrors, version 0.
 type Response struct {
-	version0
+	api
+	envelope.Response[Request]
 	ErrorCode    int16   `json:"error_code,omitempty"`
 	ErrorMessage *string `json:"error_message,omitempty"`
 	// Mirrors has the affected mirrors. If Promote returns one that is still Active, the mirror is catching up and the
@@ -90,26 +92,15 @@ type Response struct {
 	Mirrors []Status `json:"mirrors,omitempty"`
 }
 
-// version0 implements the methods that kmsg.Request and kmsg.Response share.
-type version0 struct{}
+type api struct{}
 
-func (version0) Key() int16        { return Key }
-func (version0) MaxVersion() int16 { return 0 }
-func (version0) SetVersion(int16)  {}
-func (version0) GetVersion() int16 { return 0 }
-func (version0) IsFlexible() bool  { return false }
+func (api) Key() int16 { return Key }
 
 // Timeout implements kmsg.TimeoutRequest.
 func (*Request) Timeout() int32 { return TimeoutMillis }
 
-// SetTimeout has no effect, because the timeout is fixed.
-func (*Request) SetTimeout(int32) {}
-
-// ResponseKind implements kmsg.Request.
-func (*Request) ResponseKind() kmsg.Response { return new(Response) }
-
 // AppendTo implements kmsg.Request.
-func (r *Request) AppendTo(b []byte) []byte { return appendJSON(b, r) }
+func (r *Request) AppendTo(b []byte) []byte { return envelope.Append(b, r) }
 
 // ReadFrom implements kmsg.Request. Its error does not quote the request, which may hold credentials.
 func (r *Request) ReadFrom(b []byte) error {
@@ -119,16 +110,8 @@ func (r *Request) ReadFrom(b []byte) error {
 	return nil
 }
 
-// RequestKind implements kmsg.Response.
-func (*Response) RequestKind() kmsg.Request { return new(Request) }
-
 // AppendTo implements kmsg.Response.
-func (r *Response) AppendTo(b []byte) []byte { return appendJSON(b, r) }
+func (r *Response) AppendTo(b []byte) []byte { return envelope.Append(b, r) }
 
 // ReadFrom implements kmsg.Response.
 func (r *Response) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
-
-func appendJSON[M Request | Response](b []byte, m *M) []byte {
-	text, _ := json.Marshal(m) // neither type has a field that can fail
-	return append(b, text...)
-}

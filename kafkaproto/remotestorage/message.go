@@ -3,7 +3,7 @@ package remotestorage
 import (
 	"encoding/json"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/sluicelog/sluice/kafkaproto/internal/envelope"
 )
 
 // Key is the API key of RemoteStorage.
@@ -38,7 +38,8 @@ const (
 
 // Request is RemoteStorage, version 0.
 type Request struct {
-	version0
+	api
+	envelope.Request[Response]
 	Action Action `json:"action"`
 	// Topics limits Describe. Verify and Prune need exactly one.
 	Topics    []string `json:"topics,omitempty"`
@@ -51,21 +52,17 @@ type Request struct {
 
 // Response is the response to RemoteStorage, version 0.
 type Response struct {
-	version0
+	api
+	envelope.Response[Request]
 	ErrorCode    int16    `json:"error_code,omitempty"`
 	ErrorMessage *string  `json:"error_message,omitempty"`
 	Broker       Broker   `json:"broker,omitzero"`
 	Verified     Verified `json:"verified,omitzero"`
 }
 
-// version0 implements the methods that kmsg.Request and kmsg.Response share.
-type version0 struct{}
+type api struct{}
 
-func (version0) Key() int16        { return Key }
-func (version0) MaxVersion() int16 { return 0 }
-func (version0) SetVersion(int16)  {}
-func (version0) GetVersion() int16 { return 0 }
-func (version0) IsFlexible() bool  { return false }
+func (api) Key() int16 { return Key }
 
 // Timeout implements kmsg.TimeoutRequest.
 func (r *Request) Timeout() int32 {
@@ -75,29 +72,14 @@ func (r *Request) Timeout() int32 {
 	return TimeoutMillis
 }
 
-// SetTimeout has no effect, because the timeout is fixed.
-func (*Request) SetTimeout(int32) {}
-
-// ResponseKind implements kmsg.Request.
-func (*Request) ResponseKind() kmsg.Response { return new(Response) }
-
 // AppendTo implements kmsg.Request.
-func (r *Request) AppendTo(b []byte) []byte {
-	text, _ := json.Marshal(r) // no field can fail
-	return append(b, text...)
-}
+func (r *Request) AppendTo(b []byte) []byte { return envelope.Append(b, r) }
 
 // ReadFrom implements kmsg.Request.
 func (r *Request) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
 
-// RequestKind implements kmsg.Response.
-func (*Response) RequestKind() kmsg.Request { return new(Request) }
-
 // AppendTo implements kmsg.Response.
-func (r *Response) AppendTo(b []byte) []byte {
-	text, _ := json.Marshal(r) // no field can fail
-	return append(b, text...)
-}
+func (r *Response) AppendTo(b []byte) []byte { return envelope.Append(b, r) }
 
 // ReadFrom implements kmsg.Response.
 func (r *Response) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"math"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/sluicelog/sluice/kafkaproto/internal/envelope"
 )
 
 // Key is the API key of RestoreCluster.
@@ -31,7 +31,8 @@ const (
 
 // Request is RestoreCluster, version 0.
 type Request struct {
-	version0
+	api
+	envelope.Request[Response]
 	Action Action `json:"action"`
 	// Backup is the sequence number of a backup, or 0 for the newest. A number also brings back the records that were
 	// deleted after that backup, as far as their objects exist.
@@ -61,7 +62,8 @@ type Request struct {
 
 // Response is the response to RestoreCluster, version 0.
 type Response struct {
-	version0
+	api
+	envelope.Response[Request]
 	ErrorCode    int16   `json:"error_code,omitempty"`
 	ErrorMessage *string `json:"error_message,omitempty"`
 	Report
@@ -92,14 +94,9 @@ type Report struct {
 	CreatedACLs []string `json:"created_acls,omitempty"`
 }
 
-// version0 implements the methods that kmsg.Request and kmsg.Response share.
-type version0 struct{}
+type api struct{}
 
-func (version0) Key() int16        { return Key }
-func (version0) MaxVersion() int16 { return 0 }
-func (version0) SetVersion(int16)  {}
-func (version0) GetVersion() int16 { return 0 }
-func (version0) IsFlexible() bool  { return false }
+func (api) Key() int16 { return Key }
 
 // Timeout implements kmsg.TimeoutRequest.
 func (r *Request) Timeout() int32 {
@@ -109,28 +106,14 @@ func (r *Request) Timeout() int32 {
 	return math.MaxInt32
 }
 
-// SetTimeout has no effect, because the timeout is fixed.
-func (*Request) SetTimeout(int32) {}
-
-// ResponseKind implements kmsg.Request.
-func (*Request) ResponseKind() kmsg.Response { return new(Response) }
-
 // AppendTo implements kmsg.Request.
-func (r *Request) AppendTo(b []byte) []byte { return appendJSON(b, r) }
+func (r *Request) AppendTo(b []byte) []byte { return envelope.Append(b, r) }
 
 // ReadFrom implements kmsg.Request.
 func (r *Request) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
 
-// RequestKind implements kmsg.Response.
-func (*Response) RequestKind() kmsg.Request { return new(Request) }
-
 // AppendTo implements kmsg.Response.
-func (r *Response) AppendTo(b []byte) []byte { return appendJSON(b, r) }
+func (r *Response) AppendTo(b []byte) []byte { return envelope.Append(b, r) }
 
 // ReadFrom implements kmsg.Response.
 func (r *Response) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
-
-func appendJSON[M Request | Response](b []byte, m *M) []byte {
-	text, _ := json.Marshal(m) // neither type has a field that can fail
-	return append(b, text...)
-}

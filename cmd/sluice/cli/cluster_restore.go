@@ -170,7 +170,7 @@ func (e *env) restoreRequest(c *client, req restore.Request) (restore.Report, er
 		if resp.ErrorCode == 0 {
 			return resp.Report, nil
 		}
-		err = kafkaproto.Faultf(kerr.TypedErrorForCode(resp.ErrorCode), "%s", *cmp.Or(resp.ErrorMessage, new("")))
+		err = kafkaproto.ErrorOf(resp.ErrorCode, resp.ErrorMessage)
 		if errors.Is(err, kerr.KafkaStorageError) { // the broker has retried already
 			err = failf(exitFailed, "%s", *kafkaproto.Message(err))
 		}
