@@ -12,18 +12,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// StartOffsets returns the committed start offset of every partition for which a group has state. The group has
-// finished with all records below it. Any broker can serve the call.
-func (s *Service) StartOffsets(group string, done func(map[kafkaproto.PartitionID]kafkaproto.Offset, error)) {
-	s.listProven(group, func(entries []state.Entry, err error) {
-		starts := make(map[kafkaproto.PartitionID]kafkaproto.Offset, len(entries))
-		for _, e := range entries {
-			starts[e.ID] = e.Start
-		}
-		done(starts, err)
-	})
-}
-
 // DeleteGroup deletes all state of a group. It succeeds if there is none.
 func (s *Service) DeleteGroup(group string, done func(error)) {
 	s.list(group, nil, func(entries []state.Entry, err error) {

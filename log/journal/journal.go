@@ -306,9 +306,6 @@ func (j *Journal) Pos() Pos {
 	return j.mu.pos
 }
 
-// Dirty reports whether a Sync has something to do.
-func (j *Journal) Dirty() bool { return j.Pos() > j.SyncedPos() }
-
 // Group gives a copy of the group's live state.
 func (j *Journal) Group(g Group) (*GroupState, bool) {
 	j.mu.Lock()

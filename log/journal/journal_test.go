@@ -118,7 +118,7 @@ func TestNoteSyncedServesAsASync(t *testing.T) {
 	fs := vfs.Memory()
 	j, _ := mustOpen(t, fs, small)
 	defer j.Close()
-	if j.Dirty() {
+	if dirty(j) {
 		t.Fatal("dirty after open")
 	}
 	var before Pos
@@ -127,12 +127,12 @@ func TestNoteSyncedServesAsASync(t *testing.T) {
 		mustAppend(t, j, Record{groupN(1), HardState{Term: i}})
 	}
 	mustDo(t, j.NoteSynced(before)) // taken before the roll: proves nothing about the new file
-	if n := len(walFiles(t, fs)); n != 2 || !j.Dirty() || j.SyncedPos() != before {
-		t.Fatalf("%d files, dirty %v, synced %d of %d", n, j.Dirty(), j.SyncedPos(), before)
+	if n := len(walFiles(t, fs)); n != 2 || !dirty(j) || j.SyncedPos() != before {
+		t.Fatalf("%d files, dirty %v, synced %d of %d", n, dirty(j), j.SyncedPos(), before)
 	}
 	mustDo(t, j.NoteSynced(j.Pos()))
-	if n := len(walFiles(t, fs)); n != 1 || j.Dirty() {
-		t.Fatalf("%d files, dirty %v", n, j.Dirty())
+	if n := len(walFiles(t, fs)); n != 1 || dirty(j) {
+		t.Fatalf("%d files, dirty %v", n, dirty(j))
 	}
 }
 
@@ -211,7 +211,7 @@ func TestOversizedRecordsAreRefused(t *testing.T) {
 			t.Errorf("%v taken", b.kind())
 		}
 	}
-	if len(j.live().Groups) != 0 || j.Dirty() {
+	if len(j.live().Groups) != 0 || dirty(j) {
 		t.Fatal("a refused record left something")
 	}
 }
@@ -278,3 +278,6 @@ func TestFrozenBytes(t *testing.T) {
 		t.Fatalf("format 1 changed:\n got %s\nwant %s", got, frozen)
 	}
 }
+
+// dirty reports whether a Sync has something to do.
+func dirty(j *Journal) bool { return j.Pos() > j.SyncedPos() }

@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -39,7 +42,7 @@ func TestStaleCleanerCheckpoint(t *testing.T) {
 				c.clk.Advance(2 * time.Hour)
 			}
 			if !smallMap {
-				c.check(c.s.cleaner.FirstDirty(c.l.tp), true)
+				c.check(firstDirty(c.l), true)
 			}
 		})
 	}
@@ -60,4 +63,12 @@ func (c *compacted) requireNewestValues() {
 			c.t.Fatalf("key %s has the value %q, want %q", key, got[key], value)
 		}
 	}
+}
+
+// firstDirty returns the offset up to which the checkpoint says that a log is cleaned.
+func firstDirty(l *Log) kafkaproto.Offset {
+	text := must(vfs.ReadFile(l.store.o.FS, path.Join(l.store.o.Dir, "cleaner-offset-checkpoint"), 1<<20))
+	_, rest, _ := strings.Cut(string(text), fmt.Sprintf("\n%s %d ", l.tp.Topic, l.tp.Partition))
+	offset, _, _ := strings.Cut(rest, "\n")
+	return kafkaproto.Offset(must(strconv.ParseInt(offset, 10, 64)))
 }

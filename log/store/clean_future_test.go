@@ -76,7 +76,7 @@ func TestCheckpointMovesBeforeFutureTimestamp(t *testing.T) {
 			r.fill("f", 40, "y")
 		}
 		if r.idle(); r.has("deleted", "v") {
-			t.Errorf("full map %t: the deleted value is left; the checkpoint is %d", fullMap, r.s.cleaner.FirstDirty(r.l.tp))
+			t.Errorf("full map %t: the deleted value is left; the checkpoint is %d", fullMap, firstDirty(r.l))
 		}
 	}
 }

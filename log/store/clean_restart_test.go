@@ -170,7 +170,7 @@ func TestTombstonesExpireAfterFullMap(t *testing.T) {
 		r.fill("d", 40, "")
 		r.fill("g", 20, "x")
 		r.clean()
-		before := r.s.cleaner.FirstDirty(r.l.tp)
+		before := firstDirty(r.l)
 		if restart {
 			r.reopen(-1)
 		}
@@ -180,7 +180,7 @@ func TestTombstonesExpireAfterFullMap(t *testing.T) {
 			r.clean()
 		}
 		if n := r.nulls(); n > 0 {
-			t.Errorf("restart %v: the checkpoint went from %d to %d, and %d tombstones are left", restart, before, r.s.cleaner.FirstDirty(r.l.tp), n)
+			t.Errorf("restart %v: the checkpoint went from %d to %d, and %d tombstones are left", restart, before, firstDirty(r.l), n)
 		}
 	}
 }
@@ -232,14 +232,14 @@ func TestTombstonesExpireAfterInterruptedVerification(t *testing.T) {
 	r.fill("d", 40, "")
 	r.fill("g", 20, "x")
 	r.clean()
-	before := r.s.cleaner.FirstDirty(r.l.tp)
+	before := firstDirty(r.l)
 	r.reopen(-1)
 	r.s.SetCleaner(CleanerOptions{Enabled: true, DedupeBytes: 40 * cleaner.SlotBytes})
 	r.clk.Advance(24 * time.Hour)
 	r.s.cleaner.CleanFilthiest()
 	r.reopen(-1)
 	if r.idle(); r.nulls() > 0 {
-		t.Errorf("checkpoint %d -> %d, %d tombstones left", before, r.s.cleaner.FirstDirty(r.l.tp), r.nulls())
+		t.Errorf("checkpoint %d -> %d, %d tombstones left", before, firstDirty(r.l), r.nulls())
 	}
 }
 
@@ -269,7 +269,7 @@ func TestTombstonesExpireAfterLongerMinLag(t *testing.T) {
 		r.fill("e", 20, "")
 		r.fill("g", 20, "x")
 		r.clean()
-		before := r.s.cleaner.FirstDirty(r.l.tp)
+		before := firstDirty(r.l)
 		r.cfg.MinCompactionLag = 24 * time.Hour
 		if r.l.SetConfig(r.cfg); restart {
 			r.reopen(-1)
@@ -277,7 +277,7 @@ func TestTombstonesExpireAfterLongerMinLag(t *testing.T) {
 		r.clk.Advance(2 * time.Hour)
 		r.clean()
 		if r.idle(); r.nulls() > 0 {
-			t.Errorf("restart %v: checkpoint %d -> %d, %d tombstones left", restart, before, r.s.cleaner.FirstDirty(r.l.tp), r.nulls())
+			t.Errorf("restart %v: checkpoint %d -> %d, %d tombstones left", restart, before, firstDirty(r.l), r.nulls())
 		}
 	}
 }

@@ -151,7 +151,7 @@ func TestCompaction(t *testing.T) {
 				if !c.s.cleaner.CleanFilthiest() {
 					t.Fatal("nothing was cleaned")
 				}
-				cleaned := c.s.cleaner.FirstDirty(c.l.tp)
+				cleaned := firstDirty(c.l)
 				c.check(cleaned, false)
 				checkIndexes(t, c.l)
 				closeStore(t, c.s)
@@ -330,7 +330,7 @@ func compactionCrash(t *testing.T, kind vfs.CrashKind, op int) (hit bool) {
 	c.write(4)
 	for c.s.cleaner.CleanFilthiest() {
 	}
-	c.check(c.s.cleaner.FirstDirty(c.l.tp), false)
+	c.check(firstDirty(c.l), false)
 	closeStore(t, c.s)
 	return hit
 }

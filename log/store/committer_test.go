@@ -209,9 +209,9 @@ func TestMarks(t *testing.T) {
 		if err := l.Flush(); err != nil {
 			t.Fatal(err)
 		}
-		if mark() == 2 && !s.journal.Dirty() {
+		if mark() == 2 && s.journal.Pos() <= s.journal.SyncedPos() {
 			return
 		}
 	}
-	t.Fatalf("mark %d, journal dirty %v", mark(), s.journal.Dirty())
+	t.Fatalf("mark %d, journal dirty %v", mark(), s.journal.Pos() > s.journal.SyncedPos())
 }

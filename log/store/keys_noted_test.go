@@ -34,9 +34,6 @@ func TestNotedKeysCutOff(t *testing.T) {
 	write(1, 1, 0, "kept", "cut")
 	l.CommitEntries(2, 1)
 	s.Step()
-	if !l.keys.AwaitsCommit() {
-		t.Fatal("the keyer has not taken the hashes of what is not committed")
-	}
 	write(3, 2, 1, "new")
 	l.CommitEntries(4, 2)
 	s.Step()

@@ -351,7 +351,7 @@ func (m *askedLog) clean(t *rapid.T) {
 		return
 	}
 	for _, seg := range m.l.list.Local() {
-		if seg.NextOffset() > m.s.cleaner.FirstDirty(m.l.tp) || seg.Size() == 0 || len(m.cfg.Keys) == 0 {
+		if seg.NextOffset() > m.l.clean.PassEnd || seg.Size() == 0 || len(m.cfg.Keys) == 0 {
 			continue
 		}
 		if k := must(seg.KeyIndex()); k == nil || !k.Has(m.cfg.Keys...) {

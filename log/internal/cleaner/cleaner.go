@@ -66,9 +66,6 @@ func (c *Cleaner) Configure(o Options) {
 	c.kick() // the old backoff may be long
 }
 
-// FirstDirty returns the offset up to which a partition is cleaned. No pass may run meanwhile.
-func (c *Cleaner) FirstDirty(tp kafkaproto.TopicPartition) kafkaproto.Offset { return c.from[tp] }
-
 func (c *Cleaner) set(o Options) {
 	if o.Backoff <= 0 {
 		o.Backoff = 15 * time.Second

@@ -2,7 +2,6 @@ package indexer
 
 import (
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -71,10 +70,3 @@ type Log struct {
 
 // NewLog returns the state for one partition. Look starts its indexing.
 func (k *Indexer) NewLog(source Source) *Log { return &Log{Source: source, indexer: k} }
-
-// AwaitsCommit reports whether a table holds hashes of batches that it cannot add yet.
-func (l *Log) AwaitsCommit() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.growing, func(g *growingKeys) bool { return g.noted != nil })
-}

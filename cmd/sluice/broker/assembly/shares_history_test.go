@@ -109,7 +109,7 @@ func TestStartOffsetIsCutBeforeThePartitionOpens(t *testing.T) {
 				finish(q)
 				q.restartWithout("journal", "jobs-0")
 				q.produce("d e f g")
-				if got := q.starts()[q.jobs().ID()]; got != 0 {
+				if got := q.starts()[q.jobs().ID()].Start; got != 0 {
 					q.Errorf("start offset %d, want 0", got)
 				}
 				q.expect("d e f g")

@@ -238,9 +238,9 @@ func (q *queue) ackAll(d delivery, kind int8) {
 	q.must(q.acknowledge(all...))
 }
 
-func (q *queue) starts() map[kafkaproto.PartitionID]kafkaproto.Offset {
-	return resultOf(func(done func(map[kafkaproto.PartitionID]kafkaproto.Offset)) {
-		q.API.Shares.StartOffsets("workers", func(starts map[kafkaproto.PartitionID]kafkaproto.Offset, err error) {
+func (q *queue) starts() map[kafkaproto.PartitionID]share.Position {
+	return resultOf(func(done func(map[kafkaproto.PartitionID]share.Position)) {
+		q.API.Shares.Positions("workers", func(starts map[kafkaproto.PartitionID]share.Position, err error) {
 			if err != nil {
 				q.Error(err)
 			}
@@ -253,8 +253,8 @@ func (q *queue) starts() map[kafkaproto.PartitionID]kafkaproto.Offset {
 func (q *queue) expectStart(want kafkaproto.Offset) {
 	q.Helper()
 	time.Sleep(6 * time.Second)
-	if got, ok := q.starts()[kafkaproto.PartitionID{Topic: q.id()}]; got != want || !ok {
-		q.Fatalf("start offset %d (stored: %v), want %d", got, ok, want)
+	if got, ok := q.starts()[kafkaproto.PartitionID{Topic: q.id()}]; got.Start != want || !ok {
+		q.Fatalf("start offset %d (stored: %v), want %d", got.Start, ok, want)
 	}
 }
 
