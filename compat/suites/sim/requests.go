@@ -21,7 +21,7 @@ const listenerName = "PLAINTEXT"
 // errProcessEnded unwinds a handler that was suspended when its broker crashed.
 var errProcessEnded = errors.New("the process has ended")
 
-// frontend passes encoded requests to the handlers of one run of a broker. It implements api.Scheduler.
+// frontend passes encoded requests to the handlers of one run of a broker. It implements task.Scheduler.
 type frontend struct {
 	b      *Broker
 	boot   int
@@ -63,7 +63,7 @@ func (f *frontend) listen(h server.Handler) (err error) {
 	return err
 }
 
-// Go implements api.Scheduler.
+// Go implements task.Scheduler.
 func (f *frontend) Go(task func()) {
 	f.b.w.clock.AfterFunc(0, func() {
 		if f.b.running(f.boot) {
@@ -72,7 +72,7 @@ func (f *frontend) Go(task func()) {
 	})
 }
 
-// Wait implements api.Scheduler.
+// Wait implements task.Scheduler.
 func (f *frontend) Wait(ready func() bool) {
 	yield := f.yield
 	if !ready() && !yield(ready) {

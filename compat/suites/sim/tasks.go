@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// tasks runs the background work of one run of a broker as coroutines. It implements api.Scheduler.
+// tasks runs the background work of one run of a broker as coroutines. It implements task.Scheduler.
 type tasks struct {
 	all    []*task
 	yield  func(ready func() bool) bool // suspends the task that is running

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"log/slog"
 	"net/url"
 	"sync"
@@ -29,6 +30,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/txn"
@@ -77,7 +79,8 @@ type Broker struct {
 	Forwarder *forward.Service // nil on a single-node broker
 	Node      Node             // nil in a simulation
 
-	Scheduler Scheduler // nil except in a simulation
+	Scheduler task.Scheduler // nil except in a simulation
+	Tasks     *task.Group    // the handlers that have left a connection's reader; Close closes it
 
 	Stats  Stats
 	Logins authn.Counts
@@ -100,7 +103,6 @@ type Broker struct {
 	decisions    samples.Decisions
 	rebalances   samples.Rebalances
 	heavyWriters heavyWriters
-	running      tasks    // woken fetches
 	conns        sync.Map // of *ClientInfo
 	draining     atomic.Bool
 	verifying    atomic.Bool   // see recheck
@@ -176,28 +178,14 @@ func (b *Broker) Drain() {
 // Close waits for what the handlers started. The server is shut down before.
 func (b *Broker) Close() {
 	b.loads.end()
-	b.running.close()
+	b.Tasks.Close()
 	b.sessions.mu.Lock()
 	defer b.sessions.mu.Unlock()
 	b.sessions.charges.Close()
 }
 
 // spawn runs f on a goroutine that Close waits for, after it not at all.
-func (b *Broker) spawn(f func()) {
-	if b.Scheduler != nil {
-		b.Scheduler.Go(f)
-		return
-	}
-	b.running.spawn(f)
-}
-
-// Scheduler lets a simulation decide when handlers run.
-type Scheduler interface {
-	// Go runs f later, in place of a goroutine.
-	Go(f func())
-	// Wait suspends the calling handler until ready returns true.
-	Wait(ready func() bool)
-}
+func (b *Broker) spawn(f func()) { b.Tasks.Go(func(context.Context) { f() }) }
 
 // receive blocks a handler until a buffered channel has a value.
 func (b *Broker) receive(c <-chan error) error {
@@ -205,28 +193,6 @@ func (b *Broker) receive(c <-chan error) error {
 		b.Scheduler.Wait(func() bool { return len(c) > 0 })
 	}
 	return <-c
-}
-
-// tasks are goroutines that end together.
-type tasks struct {
-	mu     sync.RWMutex
-	closed bool
-	wg     sync.WaitGroup
-}
-
-func (t *tasks) spawn(f func()) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if !t.closed {
-		t.wg.Go(f)
-	}
-}
-
-func (t *tasks) close() {
-	t.mu.Lock()
-	t.closed = true
-	t.mu.Unlock()
-	t.wg.Wait()
 }
 
 // nowMs is the broker's time in milliseconds since 1970.

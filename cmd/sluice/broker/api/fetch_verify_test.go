@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // The second of two batches is corrupt, and the broker sends both unread.
@@ -55,8 +56,8 @@ func TestRangeThatIsNotContinuedIsVerified(t *testing.T) {
 
 func TestRangeIsGivenUpWhileTheBrokerStaysBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, s := &Broker{Clock: clock.System}, &sentRanges{byPart: map[fetchKey]sentRange{{}: {}}}
-		defer b.running.close()
+		b, s := &Broker{Clock: clock.System, Tasks: task.NewGroup(nil, nil)}, &sentRanges{byPart: map[fetchKey]sentRange{{}: {}}}
+		defer b.Tasks.Close()
 		b.verifying.Store(true)
 		s.verifyStalled(b)
 		time.Sleep(time.Second)

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // groupTopics is a fixed set of topics, to which __consumer_offsets comes when it is asked for.
@@ -82,7 +83,7 @@ func newGroupRig(t *testing.T) *groupRig {
 		},
 	})
 	b := &Broker{
-		Groups: svc, Clock: clock.System, Log: quiet, NodeID: 7,
+		Groups: svc, Clock: clock.System, Log: quiet, NodeID: 7, Tasks: task.NewGroup(nil, nil),
 		Advertise: func(*server.Conn) (string, int32) { return "broker.example", 9092 },
 		rows:      served(false),
 	}

@@ -158,6 +158,7 @@ func (b *Broker) Start() error {
 	if b.o.Simulation != nil {
 		b.API.Scheduler = b.o.Simulation.Scheduler
 	}
+	b.API.Tasks = task.NewGroup(b.o.Clock, b.API.Scheduler)
 	b.API.Quotas = b.newQuotaMeter()
 	b.API.Uses = b.openClientHistory()
 	if b.peers != nil {

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/api"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -102,9 +101,9 @@ type Simulation struct {
 	// TuneLog overrides log settings with values that users cannot set, such as very small segments.
 	TuneLog func(*store.Config)
 	// Scheduler runs the request handlers. If it is nil, they use goroutines.
-	Scheduler api.Scheduler
+	Scheduler task.Scheduler
 	// Tasks runs the background work of features. Each task may call Tasks.Wait.
-	Tasks api.Scheduler
+	Tasks task.Scheduler
 }
 
 func (o *Options) tuneLog(c *store.Config) {
