@@ -5,48 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
-	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share"
 )
-
-// Tags of DescribeCluster that show what the client may describe.
-const (
-	// Problems lists the problems of the broker and of the dedicated controllers.
-	Problems Tag[Empty, ProblemList] = 0x51FA
-	// Progress has the samples of all brokers for one group.
-	Progress Tag[ProgressQuery, activity.Report] = 0x51FB
-	// Decisions lists the broker's recent decisions about clients.
-	Decisions Tag[Empty, DecisionList] = 0x5210
-	// Obstacles lists the reasons against a rolling restart. Like /readyz, it needs no ACL.
-	Obstacles Tag[Empty, []string] = 0x5264
-)
-
-// DecisionList is empty and Denied if the client lacks Describe on the cluster.
-type DecisionList struct {
-	Decisions []activity.Decision `json:"decisions,omitempty"`
-	Denied    bool                `json:"denied,omitempty"`
-}
-
-// ProblemList omits the problems of replication, which a client derives from the metadata of all brokers.
-type ProblemList struct {
-	Problems []health.Problem `json:"problems"`
-	// Partial is true if the client lacks Describe on the cluster.
-	Partial bool `json:"partial,omitempty"`
-	// Open is empty if Partial is true, and before release 0.13.
-	Open []uses.OpenListener `json:"open,omitempty"`
-}
-
-// ProgressQuery names a group, and the topics whose traffic is wanted.
-type ProgressQuery struct {
-	Group  string   `json:"group"`
-	Topics []string `json:"topics,omitempty"`
-}
 
 // NoBackup is the kind of the warning that names the topics without a backup.
 const NoBackup = "no_backup"

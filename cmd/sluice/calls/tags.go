@@ -14,19 +14,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
-// Tags of DescribeCluster.
-const (
-	// RegistryURL is the URL of the broker's schema registry, if it serves one. It needs no ACL.
-	RegistryURL Tag[Empty, Text] = 0x51E8
-	// Controllers lists the dedicated controllers, if the client has Describe on the cluster.
-	Controllers Tag[[]Controller, []Controller] = 0x51F2
-	// ReplicaCounts includes the topics that Metadata hides from the client, if it has Describe on the cluster.
-	ReplicaCounts Tag[Empty, Counts] = 0x51F3
-	// Retired lists the brokers that are drained, have no replicas and are down. Like safe-to-restart, it needs no ACL.
-	Retired Tag[Empty, []int32] = 0x51D6
-)
-
-// Tags of other requests.
+// Tags of requests other than DescribeCluster.
 const (
 	// Replicas is a tag of a Metadata request, and of each partition in the response.
 	Replicas Tag[ReplicaState, ReplicaState] = 0x51E0
@@ -75,28 +63,6 @@ func JobsRequest(q authors.JobQuery) *kmsg.DescribeACLsRequest {
 	Jobs.PutQuery(&req.UnknownTags, q)
 	return req
 }
-
-// Controller is a node with process.roles=controller.
-type Controller struct {
-	ID      int32  `json:"id"`
-	Address string `json:"address"`
-	Rack    string `json:"rack"`
-	Up      bool   `json:"up"`
-	// Active is true for the leader of the metadata quorum.
-	Active bool `json:"active"`
-}
-
-// Count is a number of assigned replicas. It includes those of canceled reassignments until their leaders have removed them.
-type Count struct {
-	Replicas int `json:"replicas"`
-	// Hidden is the part of Replicas in topics that the client may not describe.
-	Hidden int `json:"hidden,omitempty"`
-	// Restoring is one of the other topics that is being restored. Metadata omits it, and its replicas cannot move yet.
-	Restoring string `json:"restoring,omitempty"`
-}
-
-// Counts holds the brokers that have replicas, by id.
-type Counts map[int32]Count
 
 // ReplicaState is the replication state of a partition.
 type ReplicaState struct {

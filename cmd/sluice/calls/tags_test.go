@@ -44,10 +44,10 @@ func checkBytes[Q, R any](t *testing.T, tag Tag[Q, R], value R, wantRequest, wan
 
 // The bytes are those that released clients and brokers send.
 func TestGoldenTags(t *testing.T) {
-	checkBytes(t, RegistryURL, "http://a:8081", `51E8:`, `51E8:http://a:8081`)
-	checkBytes(t, Controllers, []Controller{{ID: 1, Address: "a:1", Rack: "r", Up: true, Active: true}},
+	checkBytes(t, RegistryURL.Tag, "http://a:8081", `51E8:`, `51E8:http://a:8081`)
+	checkBytes(t, Controllers.Tag, []Controller{{ID: 1, Address: "a:1", Rack: "r", Up: true, Active: true}},
 		`51F2:null`, `51F2:[{"id":1,"address":"a:1","rack":"r","up":true,"active":true}]`)
-	checkBytes(t, ReplicaCounts, Counts{2: {Replicas: 3, Hidden: 1}}, `51F3:`, `51F3:{"2":{"replicas":3,"hidden":1}}`)
+	checkBytes(t, ReplicaCounts.Tag, Counts{2: {Replicas: 3, Hidden: 1}}, `51F3:`, `51F3:{"2":{"replicas":3,"hidden":1}}`)
 	checkBytes(t, Replicas, ReplicaState{
 		CaughtUp: []int32{1}, Failover: true, Eligible: []int32{2}, Intact: true, Lost: []int32{3}, Rebuilding: []int32{4}, SoleVoter: true,
 	}, `51E0:{}`, `51E0:{"caught_up":[1],"failover":true,"eligible":[2],"intact":true,"lost":[3],"rebuilding":[4],"sole_voter":true}`)
@@ -63,21 +63,21 @@ func TestGoldenTags(t *testing.T) {
 	checkBytes(t, Jobs, authors.JobReport{Jobs: []authors.Job{{Kind: "view", Name: "v", Target: "t", Author: "User:a"}}, Incomplete: "i"},
 		`51F9:{}`, `51F9:{"jobs":[{"kind":"view","name":"v","target":"t","author":"User:a"}],"incomplete":"i"}`)
 	problem := health.Problem{Kind: "k", Severity: health.Error, Text: "t", Remedy: "r", Group: "g", Topics: []string{"a/0"}}
-	checkBytes(t, Problems, ProblemList{Problems: []health.Problem{problem}, Partial: true},
+	checkBytes(t, Problems.Tag, ProblemList{Problems: []health.Problem{problem}, Partial: true},
 		`51FA:`, `51FA:{"problems":[{"kind":"k","severity":"error","text":"t","remedy":"r","group":"g","topics":["a/0"]}],"partial":true}`)
-	checkBytes(t, Obstacles, []string{"a"}, `5264:`, `5264:["a"]`)
-	checkBytes(t, Latency, LatencyReport{Denied: true}, `5347:`, `5347:{"latency":{"window_ms":0,"requests":0,"mean_ms":0,"p99_ms":0,"sync_ms":0,`+
+	checkBytes(t, Obstacles.Tag, []string{"a"}, `5264:`, `5264:["a"]`)
+	checkBytes(t, Latency.Tag, LatencyReport{Denied: true}, `5347:`, `5347:{"latency":{"window_ms":0,"requests":0,"mean_ms":0,"p99_ms":0,"sync_ms":0,`+
 		`"replicas_ms":0,"quota_ms":0,"other_ms":0,"disk_syncs":0,"disk_sync_ms":0,"disk_slow":false},"denied":true}`)
-	checkBytes(t, Self, SelfReport{Node: 1, Advertised: "a:1", Client: "b:2", Unready: []string{"c"}},
+	checkBytes(t, Self.Tag, SelfReport{Node: 1, Advertised: "a:1", Client: "b:2", Unready: []string{"c"}},
 		`5399:`, `5399:{"node":1,"advertised":"a:1","client":"b:2","unready":["c"]}`)
 	checkBytes(t, Clamped, "5", `5360:`, `5360:5`)
 	checkBytes(t, Brief, 7, `5265:`, `5265:7`)
-	checkBytes(t, Decisions, DecisionList{Denied: true, Decisions: []activity.Decision{{
+	checkBytes(t, Decisions.Tag, DecisionList{Denied: true, Decisions: []activity.Decision{{
 		Subject: activity.Subject{Kind: "k", Code: "c", Principal: "p", ClientID: "i", Address: "a", Request: "q", Resource: "r"},
 		Reason:  "x", Remedy: "y", Broker: 1, Count: 2, FirstMs: 3, LastMs: 4,
 	}}}, `5210:`, `5210:{"decisions":[{"kind":"k","code":"c","principal":"p","client_id":"i","address":"a","request":"q","resource":"r",`+
 		`"reason":"x","remedy":"y","broker":1,"count":2,"first_ms":3,"last_ms":4}],"denied":true}`)
-	checkBytes(t, Progress, activity.Report{Commits: []activity.Commit{{Group: "g", Topic: "t", AtMs: 1}}},
+	checkBytes(t, Progress.Tag, activity.Report{Commits: []activity.Commit{{Group: "g", Topic: "t", AtMs: 1}}},
 		`51FB:{"group":""}`, `51FB:{"commits":[{"group":"g","topic":"t","at_ms":1}]}`)
 }
 

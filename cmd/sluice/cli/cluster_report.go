@@ -2,7 +2,6 @@ package cli
 
 import (
 	"archive/zip"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
@@ -127,19 +126,13 @@ func nodeReport(ctx context.Context, c *client, address string, node int32) (non
 		return none, err
 	}
 	defer direct.Close()
-	req := kmsg.NewPtrDescribeClusterRequest()
-	calls.Report.PutQuery(&req.UnknownTags, node)
-	resp, err := req.RequestWith(ctx, direct.SeedBrokers()[0])
-	if err != nil {
-		return none, err
-	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return none, kafkaf("write a report", err, *cmp.Or(resp.ErrorMessage, new("")))
-	}
-	if !calls.Report.Has(&resp.UnknownTags) {
+	report, err := calls.Report.Send(ctx, direct.SeedBrokers()[0], node)
+	if _, rejected := errors.AsType[*kerr.Error](err); rejected {
+		return none, kafkaf("write a report", err, *kafkaproto.Message(err))
+	} else if errors.Is(err, calls.ErrAbsent) {
 		return none, fmt.Errorf("the broker at %s writes no reports; only Sluice does", address)
 	}
-	return calls.Report.Get(&resp.UnknownTags)
+	return report, err
 }
 
 func indented[T any](value T) []byte {

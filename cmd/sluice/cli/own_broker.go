@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -12,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host/mounts"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
@@ -169,14 +170,10 @@ func (e *env) containerSeeds(props properties) []string {
 
 // askSelf asks the bootstrap server that accepted the first connection about itself. Apache Kafka reports nothing.
 func (c *client) askSelf(ctx context.Context) (self calls.SelfReport, reported bool, err error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	calls.Self.Ask(&req.UnknownTags)
-	resp, err := req.RequestWith(ctx, c.SeedBrokers()[c.reached])
-	if err != nil || !calls.Self.Has(&resp.UnknownTags) {
-		return self, false, err
+	self, err = calls.Self.Send(ctx, c.SeedBrokers()[c.reached], calls.Empty{})
+	if _, rejected := errors.AsType[*kerr.Error](err); rejected || errors.Is(err, calls.ErrAbsent) {
+		return self, false, nil
 	}
-
-	self, err = calls.Self.Get(&resp.UnknownTags)
 	return self, err == nil, err
 }
 

@@ -64,10 +64,7 @@ func describedACLs(bindings []acl.Binding) kmsg.Response {
 
 // namedGroups returns the value of calls.MemberOf.
 func (b *Broker) namedGroups(tags *kmsg.Tags) (groups acl.Groups, err error) {
-	if err = calls.ErrAbsent; calls.MemberOf.Size(tags) <= maxNamedBytes {
-		groups, err = calls.MemberOf.Query(tags)
-	}
-	if err != nil {
+	if groups, err = calls.MemberOf.Query(tags, maxNamedBytes); err != nil {
 		return groups, kafkaproto.Faultf(kerr.InvalidRequest, "The groups must be a JSON array of at most 256 names and 16 KiB.")
 	}
 	return groups, b.Controller.Image().FeatureLevel().Require(feature.Level7, "A decision for groups")

@@ -19,11 +19,10 @@ const (
 // v2 fenced brokers: those that are registered and away. ACL: Describe Cluster.
 func (b *Broker) describeCluster(r *Request) {
 	req := r.Body.(*kmsg.DescribeClusterRequest)
-	if b.serveReport(r, &req.UnknownTags) || b.serveTraffic(r, &req.UnknownTags) || b.serveSelf(r, &req.UnknownTags) ||
-		b.serveUses(r, &req.UnknownTags) {
+	resp := kmsg.NewPtrDescribeClusterResponse()
+	if b.serveCalls(r, resp, true) {
 		return
 	}
-	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = notAsked
 	resp.ControllerID = -1
 	own, name, list := brokerEndpointType, "broker", b.registered
@@ -51,12 +50,7 @@ func (b *Broker) describeCluster(r *Request) {
 	}
 	nodes := list(r.Conn)
 	resp.EndpointType = own
-	b.tagControllers(r, &req.UnknownTags, &resp.UnknownTags)
-	b.tagReplicaCounts(r, &req.UnknownTags, &resp.UnknownTags)
-	b.tagLatency(r, &req.UnknownTags, &resp.UnknownTags)
-	b.tagRetired(&req.UnknownTags, &resp.UnknownTags)
 	resp.ClusterID, resp.ControllerID = b.ClusterID, b.controller(nodes)
-	b.tagRegistry(&req.UnknownTags, &resp.UnknownTags, r.Conn)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
@@ -68,12 +62,5 @@ func (b *Broker) describeCluster(r *Request) {
 		cb.NodeID, cb.Host, cb.Port, cb.Rack, cb.IsFenced = n.id, n.host, n.port, n.rack, n.fenced && req.IncludeFencedBrokers
 		resp.Brokers = append(resp.Brokers, cb)
 	}
-	if b.Node == nil || !asksForHealth(req) {
-		r.Respond(resp)
-		return
-	}
-	b.spawn(func() {
-		b.tagHealth(r, &req.UnknownTags, &resp.UnknownTags)
-		r.Respond(resp)
-	})
+	b.serveCalls(r, resp, false)
 }

@@ -47,11 +47,10 @@ func (r *Request) namedAuthors() namedAuthors {
 	case *kmsg.CreateTopicsRequest:
 		tags = &req.UnknownTags
 	}
-	if size := calls.Authors.Size(tags); size < 0 {
+	if !calls.Authors.Has(tags) {
 		return n
-	} else if size <= maxNamedBytes {
-		n.jobs, n.err = calls.Authors.Query(tags)
 	}
+	n.jobs, n.err = calls.Authors.Query(tags, maxNamedBytes)
 	if n.err != nil || n.jobs == nil || slices.ContainsFunc(n.jobs, func(j authors.Job) bool {
 		_, invalid := netip.ParseAddr(j.Host)
 		return !strings.Contains(j.Author, ":") || invalid != nil && j.Host != ""

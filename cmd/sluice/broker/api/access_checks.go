@@ -85,6 +85,8 @@ func (r *Request) checkCreate(topic string) error {
 	return r.check(acl.Create, acl.Topic(topic))
 }
 
+func (r *Request) mayDescribe(resource acl.Resource) bool { return r.permits(acl.Describe, resource) }
+
 // hides reports whether a topic must be omitted from a list.
 func (r *Request) hides(topic string) bool { return !r.permits(acl.Describe, acl.Topic(topic)) }
 

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"runtime"
 
-	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
@@ -46,7 +45,7 @@ func (b *Broker) slotsFor(body kmsg.Request) *memory.Share {
 		*kmsg.DescribeTransactionsRequest, *kmsg.DescribeProducersRequest, *kmsg.DescribeLogDirsRequest:
 		return l.waiting
 	case *kmsg.DescribeClusterRequest:
-		if asksForHealth(req) || calls.Traffic.Has(&req.UnknownTags) || calls.Uses.Has(&req.UnknownTags) {
+		if hasListingCall(&req.UnknownTags) {
 			return l.waiting
 		}
 	case *kmsg.OffsetFetchRequest:

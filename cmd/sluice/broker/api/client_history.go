@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -9,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/clienthistory"
-	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -159,43 +157,13 @@ func (r *Request) noteLookup(q records.Query, answer *records.Answer, result err
 	}
 }
 
-// serveUses responds to a DescribeCluster request that has calls.Uses, and reports whether it has. A client that only tries
-// whether it may see the history leaves no denial in it.
-func (b *Broker) serveUses(r *Request, tags *kmsg.Tags) bool {
-	const maxQueryBytes = 4 << 10
-	if !calls.Uses.Has(tags) {
-		return false
+func (b *Broker) clientHistory(r *Request, q uses.Query) uses.Report {
+	report := b.Uses.Report(q, r.mayDescribe)
+	if !r.permits(acl.Alter, acl.Cluster()) {
+		report.HideGroups()
 	}
-
-	q, invalid := uses.Query{}, calls.ErrAbsent
-	if calls.Uses.Size(tags) <= maxQueryBytes {
-		q, invalid = calls.Uses.Query(tags)
-	}
-	mayDescribe := func(resource acl.Resource) bool { return r.permits(acl.Describe, resource) }
-	var err error
-	switch {
-	case !mayDescribe(acl.Cluster()):
-		err = denials[acl.TypeCluster][acl.Describe]
-	case invalid != nil:
-		err = kafkaproto.Faultf(kerr.InvalidRequest, "The query for the client history must be JSON of at most %d bytes.", maxQueryBytes)
-	}
-	if err := cmp.Or(b.checkAnonymous(r), err); err != nil {
-		r.Respond(r.rejection(err))
-		return true
-	}
-
-	b.spawn(func() {
-		resp := kmsg.NewPtrDescribeClusterResponse()
-		resp.ClusterAuthorizedOperations = notAsked
-		report := b.Uses.Report(q, mayDescribe)
-		if !r.permits(acl.Alter, acl.Cluster()) {
-			report.HideGroups()
-		}
-		report.Policy = b.Authorizer.Policy(func(superUser string) bool {
-			return slices.ContainsFunc(report.Rows, func(row uses.Row) bool { return row.Principal.ListedIn([]string{superUser}) })
-		})
-		calls.Uses.Put(&resp.UnknownTags, calls.Text(report.Encode()))
-		r.Respond(resp)
+	report.Policy = b.Authorizer.Policy(func(superUser string) bool {
+		return slices.ContainsFunc(report.Rows, func(row uses.Row) bool { return row.Principal.ListedIn([]string{superUser}) })
 	})
-	return true
+	return report
 }

@@ -149,12 +149,7 @@ func (b *Broker) furtherControllerAddress(c *server.Conn) brokerAddress {
 	return a
 }
 
-// tagControllers adds the dedicated controllers to a DescribeCluster response, if the request asks for them.
-func (b *Broker) tagControllers(r *Request, request, response *kmsg.Tags) {
-	if !calls.Controllers.Has(request) || !r.permits(acl.Describe, acl.Cluster()) {
-		return
-	}
-	var all []calls.Controller
+func (b *Broker) dedicatedControllers(*Request, []calls.Controller) (all []calls.Controller) {
 	leader := b.Controller.Leadership().Leader
 	for _, n := range b.Controller.Image().Nodes() {
 		if !n.IsBroker() {
@@ -162,7 +157,7 @@ func (b *Broker) tagControllers(r *Request, request, response *kmsg.Tags) {
 			all = append(all, calls.Controller{ID: int32(n.ID), Address: n.Peer, Rack: n.Rack, Up: up, Active: up && n.ID == leader})
 		}
 	}
-	calls.Controllers.Put(response, all)
+	return all
 }
 
 // hears is stricter than up, which takes every node to be up while this broker reaches no majority of them.

@@ -19,10 +19,7 @@ import (
 
 // reportJobs responds to a DescribeAcls request that has calls.Jobs.
 func (b *Broker) reportJobs(r *Request, tags *kmsg.Tags) {
-	q, err := authors.JobQuery{}, calls.ErrAbsent
-	if calls.Jobs.Size(tags) <= authors.MaxJobQueryBytes {
-		q, err = calls.Jobs.Query(tags)
-	}
+	q, err := calls.Jobs.Query(tags, authors.MaxJobQueryBytes)
 	if err != nil {
 		r.Respond(r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "The query for jobs must be JSON of at most %d bytes.", authors.MaxJobQueryBytes)))
 		return

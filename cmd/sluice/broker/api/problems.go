@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
@@ -14,53 +12,42 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// maxProgressQuery is the size in bytes of a query for a group and a few thousand topics.
-const maxProgressQuery = 256 << 10
+func (b *Broker) problemList(r *Request, _ calls.Empty) calls.ProblemList {
+	partial := !r.mayDescribe(acl.Cluster())
+	all := b.Node.Problems(connContext{context.Background(), r.Conn}, !partial)
+	for _, s := range b.Shares.Stuck() {
+		all = append(all, r.redactStuck(s).Problem())
+	}
 
-func asksForHealth(req *kmsg.DescribeClusterRequest) bool {
-	return calls.Problems.Has(&req.UnknownTags) || calls.Progress.Has(&req.UnknownTags) || calls.Decisions.Has(&req.UnknownTags) ||
-		calls.Obstacles.Has(&req.UnknownTags)
+	list := calls.ProblemList{Problems: health.Shorten(visibleProblems(all, r.mayDescribe)), Partial: partial}
+	if !partial {
+		list.Open = b.Node.OpenListeners()
+	}
+	if len(list.Open) > 0 && !b.hidesTopics(r.mayDescribe) {
+		for i := range list.Open {
+			b.Uses.Describe(&list.Open[i])
+		}
+	}
+	return list
 }
 
-// tagHealth adds the problems, the decisions and a group's progress to a DescribeCluster response, if the request asks for them.
-func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
-	ctx, may := connContext{context.Background(), r.Conn}, func(resource acl.Resource) bool { return r.permits(acl.Describe, resource) }
-	if calls.Problems.Has(request) {
-		all := b.Node.Problems(ctx, may(acl.Cluster()))
-		for _, s := range b.Shares.Stuck() {
-			all = append(all, r.redactStuck(s).Problem())
-		}
-		list := calls.ProblemList{Problems: health.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())}
-		if !list.Partial {
-			list.Open = b.Node.OpenListeners()
-		}
-		if len(list.Open) > 0 && !b.hidesTopics(may) {
-			for i := range list.Open {
-				b.Uses.Describe(&list.Open[i])
-			}
-		}
-		calls.Problems.Put(response, list)
+func (b *Broker) obstacles(r *Request, _ calls.Empty) []string {
+	return b.Node.Obstacles(connContext{context.Background(), r.Conn})
+}
+
+func (b *Broker) decisionList(r *Request, _ calls.Empty) calls.DecisionList {
+	return calls.DecisionList{Decisions: r.withoutHiddenSettings(b.decisions.Visible(int32(b.NodeID), r.mayDescribe))}
+}
+
+func (b *Broker) progressReport(r *Request, q calls.ProgressQuery) samples.Report {
+	report := b.Node.Activity(connContext{context.Background(), r.Conn}, samples.Query{
+		Until: samples.LastSlot(b.Clock.Now()), Slots: samples.Slots, Groups: []string{q.Group}, Topics: q.Topics, Progress: true,
+	})
+	report.Restrict(r.mayDescribe)
+	if len(report.Throttles) > 0 && !r.permits(acl.DescribeConfigs, acl.Cluster()) {
+		report.HideQuotaRules()
 	}
-	if calls.Obstacles.Has(request) {
-		calls.Obstacles.Put(response, b.Node.Obstacles(ctx))
-	}
-	if calls.Decisions.Has(request) {
-		visible := r.withoutHiddenSettings(b.decisions.Visible(int32(b.NodeID), may))
-		calls.Decisions.Put(response, calls.DecisionList{Decisions: visible, Denied: !may(acl.Cluster())})
-	}
-	if calls.Progress.Size(request) > maxProgressQuery {
-		return
-	}
-	if q, err := calls.Progress.Query(request); err == nil && may(acl.Group(q.Group)) {
-		report := b.Node.Activity(ctx, samples.Query{
-			Until: samples.LastSlot(b.Clock.Now()), Slots: samples.Slots, Groups: []string{q.Group}, Topics: q.Topics, Progress: true,
-		})
-		report.Restrict(may)
-		if len(report.Throttles) > 0 && !r.permits(acl.DescribeConfigs, acl.Cluster()) {
-			report.HideQuotaRules()
-		}
-		calls.Progress.Put(response, report)
-	}
+	return report
 }
 
 // hidesTopics reports whether the latest clients of a listener could give away the writers that visibleProblems omits.

@@ -5,8 +5,6 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -32,11 +30,8 @@ func (b *Broker) registryURL(c *server.Conn) string {
 	return u.String()
 }
 
-// tagRegistry adds the registry's URL to a DescribeCluster response, if the request asks for it.
-func (b *Broker) tagRegistry(request, response *kmsg.Tags, c *server.Conn) {
-	if calls.RegistryURL.Has(request) && b.registryURL(c) != "" {
-		calls.RegistryURL.Put(response, calls.Text(b.registryURL(c)))
-	}
+func (b *Broker) registryText(r *Request, _ calls.Empty) calls.Text {
+	return calls.Text(b.registryURL(r.Conn))
 }
 
 // withRegistry completes a broker's settings with the URL of its schema registry, unless the operator has set one.

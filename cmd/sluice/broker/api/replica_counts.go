@@ -1,20 +1,13 @@
 package api
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// tagReplicaCounts adds each broker's number of replicas to a DescribeCluster response, if the request asks for them.
-// The same permission already shows a running broker's replicas in DescribeLogDirs.
-func (b *Broker) tagReplicaCounts(r *Request, request, response *kmsg.Tags) {
-	if !calls.ReplicaCounts.Has(request) || !r.permits(acl.Describe, acl.Cluster()) {
-		return
-	}
+func (b *Broker) replicaCounts(r *Request, _ calls.Empty) calls.Counts {
 	counts := calls.Counts{}
 	img := b.Controller.Image()
 	for t := range img.Topics() {
@@ -32,22 +25,17 @@ func (b *Broker) tagReplicaCounts(r *Request, request, response *kmsg.Tags) {
 			}
 		}
 	}
-	calls.ReplicaCounts.Put(response, counts)
+	return counts
 }
 
-// tagRetired adds the brokers that need not come back to a DescribeCluster response, if the request asks for them.
-func (b *Broker) tagRetired(request, response *kmsg.Tags) {
-	if !calls.Retired.Has(request) {
-		return
-	}
+func (b *Broker) retiredBrokers(*Request, calls.Empty) (retired []int32) {
 	img := b.Controller.Image()
-	var retired []int32
 	for _, n := range img.Brokers() {
 		if n.Draining && n.ID != b.NodeID && !b.hears(n.ID) && !hasReplicaOn(img, n.ID) {
 			retired = append(retired, int32(n.ID))
 		}
 	}
-	calls.Retired.Put(response, retired)
+	return retired
 }
 
 func hasReplicaOn(img *meta.Image, node kafkaproto.NodeID) bool {

@@ -1,35 +1,13 @@
 package api
 
 import (
-	"cmp"
 	"context"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
-// serveTraffic responds to a DescribeCluster request that has calls.Traffic, and reports whether it has.
-func (b *Broker) serveTraffic(r *Request, tags *kmsg.Tags) bool {
-	if b.Peers == nil || !calls.Traffic.Has(tags) {
-		return false
-	}
-	if err := cmp.Or(b.checkAnonymous(r), r.check(acl.Describe, acl.Cluster())); err != nil {
-		r.Respond(r.rejection(err))
-		return true
-	}
-
-	b.spawn(func() {
-		resp := kmsg.NewPtrDescribeClusterResponse()
-		resp.ClusterAuthorizedOperations = notAsked
-		calls.Traffic.Put(&resp.UnknownTags, b.trafficReport(r))
-		r.Respond(resp)
-	})
-	return true
-}
-
-func (b *Broker) trafficReport(r *Request) calls.TrafficReport {
+func (b *Broker) trafficReport(r *Request, _ calls.Empty) calls.TrafficReport {
 	traffic, err := b.Peers.Traffic(connContext{context.Background(), r.Conn})
 	if err != nil {
 		return calls.TrafficReport{Error: err.Error()}

@@ -173,13 +173,8 @@ func Explain(ctx context.Context, c *ops.Client, principal, host string, op acl.
 
 // MayCreateACLs checks the caller's permission, because CreateAcls has no dry run.
 func MayCreateACLs(ctx context.Context, c *ops.Client) error {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
 	return c.Do(ctx, func(c *ops.Client) error {
-		resp, err := req.RequestWith(ctx, c)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
+		resp, err := calls.DescribeCluster(ctx, c, calls.WithOperations)
 		if err == nil && resp.ClusterAuthorizedOperations&(1<<acl.Alter) == 0 {
 			err = kerr.ClusterAuthorizationFailed
 		}

@@ -6,8 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // Coverage says what a result can prove. Rows can be older than SinceMs.
@@ -36,34 +38,37 @@ type Gap struct {
 	uses.Gap
 }
 
-func coverageOf(responses []response, now time.Time) Coverage {
+func coverageOf(responses []calls.Reply[uses.Report], now time.Time) Coverage {
 	c := Coverage{Missing: []string{}, Gaps: []Gap{}}
 	var known []int32
 	for _, r := range responses {
-		known = append(known, r.broker)
+		known = append(known, r.Broker)
 	}
 
 	for _, r := range responses {
-		if why := r.missing(); why != "" {
-			c.Missing = append(c.Missing, why)
+		if r.Value.Off {
+			r.Err = fmt.Errorf("broker %d has %s=false", r.Broker, config.ClientHistoryKey)
+		}
+		if r.Err != nil {
+			c.Missing = append(c.Missing, r.Err.Error())
 			continue
 		}
-		for _, id := range r.report.Brokers {
+		for _, id := range r.Value.Brokers {
 			if !slices.Contains(known, int32(id)) {
 				known = append(known, int32(id))
 				c.Missing = append(c.Missing, fmt.Sprintf("broker %d is down", id))
 			}
 		}
-		for _, g := range r.report.Gaps {
-			c.Gaps = append(c.Gaps, Gap{Broker: r.broker, Gap: g})
+		for _, g := range r.Value.Gaps {
+			c.Gaps = append(c.Gaps, Gap{Broker: r.Broker, Gap: g})
 		}
 
-		if !c.answered || r.report.WatchedMs < c.WatchedMs {
-			c.WatchedMs = r.report.WatchedMs
+		if !c.answered || r.Value.WatchedMs < c.WatchedMs {
+			c.WatchedMs = r.Value.WatchedMs
 		}
 		c.answered = true
-		c.Hidden = c.Hidden || r.report.Hidden
-		c.Truncated = c.Truncated || r.report.Truncated
+		c.Hidden = c.Hidden || r.Value.Hidden
+		c.Truncated = c.Truncated || r.Value.Truncated
 	}
 
 	slices.SortStableFunc(c.Gaps, func(a, b Gap) int { return time.UnixMilli(b.ToMs).Compare(time.UnixMilli(a.ToMs)) })

@@ -3,20 +3,13 @@ package clients
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/acl"
-	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // History is the sum of the brokers' responses to a query.
@@ -44,74 +37,33 @@ func Read(ctx context.Context, c *ops.Client, q uses.Query) (History, error) {
 		defer cancel()
 	}
 
-	responses := make([]response, len(listed))
-	task.Parallel(context.WithoutCancel(ctx), len(listed), func(i int) {
-		responses[i].broker = listed[i].NodeID
-		responses[i].report, responses[i].err = ask(ctx, c, listed[i].NodeID, q)
-	})
-	if slices.ContainsFunc(responses, func(r response) bool { return errors.Is(r.err, kerr.ClusterAuthorizationFailed) }) {
-		return History{}, ops.Codef(ops.Denied, kerr.ClusterAuthorizationFailed, "the Describe permission on the cluster is missing")
-	}
-	return sum(responses, time.Now()), nil
-}
-
-type response struct {
-	broker int32
-	report uses.Report
-	err    error
-}
-
-func ask(ctx context.Context, c *ops.Client, broker int32, q uses.Query) (uses.Report, error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	calls.Uses.PutQuery(&req.UnknownTags, q)
-	resp, err := req.RequestWith(ctx, c.Broker(int(broker)))
+	replies, err := calls.SendAll(ctx, calls.Uses, c.Broker, listed.NodeIDs(), q)
 	if err != nil {
-		return uses.Report{}, err
+		return History{}, err
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return uses.Report{}, err
-	}
-
-	text, err := calls.Uses.Get(&resp.UnknownTags)
-	if err != nil {
-		return uses.Report{}, err
-	}
-	return uses.DecodeReport([]byte(text))
+	return sum(replies, time.Now()), nil
 }
 
-// missing says why the response has no history, or is empty.
-func (r *response) missing() string {
-	switch {
-	case errors.Is(r.err, calls.ErrAbsent):
-		return fmt.Sprintf("broker %d keeps no client history: that needs Sluice 0.13", r.broker)
-	case r.err != nil:
-		return fmt.Sprintf("broker %d did not answer: %v", r.broker, r.err)
-	case r.report.Off:
-		return fmt.Sprintf("broker %d has %s=false", r.broker, config.ClientHistoryKey)
-	}
-	return ""
-}
-
-func sum(responses []response, now time.Time) History {
-	slices.SortFunc(responses, func(a, b response) int { return cmp.Compare(a.broker, b.broker) })
+func sum(responses []calls.Reply[uses.Report], now time.Time) History {
+	slices.SortFunc(responses, func(a, b calls.Reply[uses.Report]) int { return cmp.Compare(a.Broker, b.Broker) })
 	var rows [][]uses.Row
 	var topics []uses.Topic
 	for _, r := range responses {
-		rows = append(rows, r.report.Rows)
-		topics = append(topics, r.report.Topics...)
+		rows = append(rows, r.Value.Rows)
+		topics = append(topics, r.Value.Topics...)
 	}
 
 	h := History{Rows: uses.Sum(slices.Concat(rows...)), Topics: sumTopics(topics), Coverage: coverageOf(responses, now)}
 	h.Policy = sumPolicies(responses)
-	h.GroupsHidden = slices.ContainsFunc(responses, func(r response) bool { return r.report.GroupsHidden })
+	h.GroupsHidden = slices.ContainsFunc(responses, func(r calls.Reply[uses.Report]) bool { return r.Value.GroupsHidden })
 	slices.SortFunc(h.Rows, uses.Busiest)
 	h.Coverage.Merged = slices.ContainsFunc(h.Rows, func(r uses.Row) bool { return r.Merged || r.Unnamed })
 	return h
 }
 
-func sumPolicies(responses []response) (sum *acl.Policy) {
+func sumPolicies(responses []calls.Reply[uses.Report]) (sum *acl.Policy) {
 	for _, r := range responses {
-		if own := r.report.Policy; own != nil {
+		if own := r.Value.Policy; own != nil {
 			sum = cmp.Or(sum, &acl.Policy{})
 			sum.AllowIfNoACL = sum.AllowIfNoACL || own.AllowIfNoACL
 			sum.SuperUsers = append(sum.SuperUsers, own.SuperUsers...)

@@ -18,24 +18,24 @@ import (
 func TestUnusedNeedsCompleteEvidence(t *testing.T) {
 	const long, short = int64(33 * 24 * 3_600_000), int64(1000)
 	cases := map[string]struct {
-		change         func(second *response)
+		change         func(second *calls.Reply[uses.Report])
 		listed, unused bool
 	}{
-		"complete":           {change: func(*response) {}, listed: true, unused: true},
-		"an old use":         {change: func(r *response) { r.report.Topics[0].Use(1, long) }, listed: true, unused: true},
-		"a recent use":       {change: func(r *response) { r.report.Topics[0].Use(1, short) }},
-		"a recent gap":       {change: func(r *response) { r.report.WatchedMs = short }, listed: true},
-		"a young topic":      {change: func(r *response) { r.report.Topics[0].KnownMs = short }, listed: true},
-		"a broker is down":   {change: func(r *response) { r.report.Brokers = []kafkaproto.NodeID{3} }, listed: true},
-		"an earlier release": {change: func(r *response) { *r = response{broker: 2, err: calls.ErrAbsent} }, listed: true},
-		"no answer":          {change: func(r *response) { *r = response{broker: 2, err: io.EOF} }, listed: true},
-		"the setting is off": {change: func(r *response) { r.report = uses.Report{Off: true} }, listed: true},
-		"a job":              {change: func(r *response) { r.report.Topics[0].Job = "a mirror writes it" }, listed: true},
+		"complete":           {change: func(*calls.Reply[uses.Report]) {}, listed: true, unused: true},
+		"an old use":         {change: func(r *calls.Reply[uses.Report]) { r.Value.Topics[0].Use(1, long) }, listed: true, unused: true},
+		"a recent use":       {change: func(r *calls.Reply[uses.Report]) { r.Value.Topics[0].Use(1, short) }},
+		"a recent gap":       {change: func(r *calls.Reply[uses.Report]) { r.Value.WatchedMs = short }, listed: true},
+		"a young topic":      {change: func(r *calls.Reply[uses.Report]) { r.Value.Topics[0].KnownMs = short }, listed: true},
+		"a broker is down":   {change: func(r *calls.Reply[uses.Report]) { r.Value.Brokers = []kafkaproto.NodeID{3} }, listed: true},
+		"an earlier release": {change: func(r *calls.Reply[uses.Report]) { *r = calls.Reply[uses.Report]{Broker: 2, Err: calls.ErrAbsent} }, listed: true},
+		"no answer":          {change: func(r *calls.Reply[uses.Report]) { *r = calls.Reply[uses.Report]{Broker: 2, Err: io.EOF} }, listed: true},
+		"the setting is off": {change: func(r *calls.Reply[uses.Report]) { r.Value = uses.Report{Off: true} }, listed: true},
+		"a job":              {change: func(r *calls.Reply[uses.Report]) { r.Value.Topics[0].Job = "a mirror writes it" }, listed: true},
 	}
 	for name, c := range cases {
-		responses := make([]response, 2)
+		responses := make([]calls.Reply[uses.Report], 2)
 		for i := range responses {
-			responses[i] = response{broker: int32(i + 1), report: uses.Report{WatchedMs: long, Topics: []uses.Topic{{Name: "t", KnownMs: long}}}}
+			responses[i] = calls.Reply[uses.Report]{Broker: int32(i + 1), Value: uses.Report{WatchedMs: long, Topics: []uses.Topic{{Name: "t", KnownMs: long}}}}
 		}
 		c.change(&responses[1])
 
@@ -67,7 +67,7 @@ func BenchmarkListing(b *testing.B) {
 		}
 		out := json.NewEncoder(io.Discard)
 		out.SetIndent("", "  ")
-		if err := out.Encode(sum([]response{{report: decoded}}, time.Now()).listing()); err != nil {
+		if err := out.Encode(sum([]calls.Reply[uses.Report]{{Value: decoded}}, time.Now()).listing()); err != nil {
 			b.Fatal(err)
 		}
 	}

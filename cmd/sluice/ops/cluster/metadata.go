@@ -180,12 +180,9 @@ func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponse
 		}
 		v.Brokers = append(v.Brokers, b)
 	}
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	calls.Controllers.Ask(&req.UnknownTags)
-	calls.ReplicaCounts.Ask(&req.UnknownTags)
-	calls.Retired.Ask(&req.UnknownTags)
-	if resp, err := req.RequestWith(ctx, v.Source); err == nil && resp.ErrorCode == 0 {
+	resp, err := calls.DescribeCluster(ctx, v.Source, calls.WithFenced,
+		calls.Controllers.With(nil), calls.ReplicaCounts.With(calls.Empty{}), calls.Retired.With(calls.Empty{}))
+	if err == nil {
 		v.loadControllers(resp)
 		v.Assigned, _ = calls.ReplicaCounts.Get(&resp.UnknownTags)
 		v.retired, _ = calls.Retired.Get(&resp.UnknownTags)

@@ -10,13 +10,11 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
-	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // reported holds the problems that brokers have reported, by broker.
@@ -40,19 +38,19 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *ops.Client, v *View) r
 		return reported{-1: {unchecked(err)}}
 	}
 	defer direct.Close()
-	lists, errs := make([]calls.ProblemList, len(up)), make([]error, len(up))
 	asked := direct.SeedBrokers()
-	task.Parallel(ctx, len(asked), func(i int) { lists[i], errs[i] = ops.Problems(ctx, asked[i]) })
+	seed := func(id int) *kgo.Broker { return asked[slices.Index(up, int32(id))] }
+	replies, _ := calls.SendAll(ctx, calls.Problems, seed, up, calls.Empty{}) // It needs no permission.
 	all := make(reported)
-	for i, id := range up {
-		v.nameFullRacks(lists[i].Problems)
-		all[id] = lists[i].Problems
-		r.addOpen(id, lists[i].Open)
-		if errs[i] != nil && !errors.Is(errs[i], calls.ErrAbsent) {
-			all[id] = []health.Problem{unchecked(fmt.Errorf("broker %d: %w", id, errs[i]))}
+	for _, reply := range replies {
+		v.nameFullRacks(reply.Value.Problems)
+		all[reply.Broker] = reply.Value.Problems
+		r.addOpen(reply.Broker, reply.Value.Open)
+		if reply.Err != nil && !reply.Absent {
+			all[reply.Broker] = []health.Problem{unchecked(reply.Err)}
 		}
 	}
-	if slices.ContainsFunc(lists, func(l calls.ProblemList) bool { return l.Partial }) {
+	if slices.ContainsFunc(replies, func(l calls.Reply[calls.ProblemList]) bool { return l.Value.Partial }) {
 		r.Notes = append(r.Notes, "open listeners, certificates, mirrors, object storage and the authors of views and queues are not "+
 			"checked without the Describe permission on the cluster")
 	}
@@ -121,11 +119,9 @@ func (r reported) sources(p health.Problem) []int32 {
 // restartObstacles returns a broker's reasons against a rolling restart. The problems of mirrors, queues and other features
 // are none, because they could block the restart that fixes them.
 func restartObstacles(ctx context.Context, b *kgo.Broker) ([]string, error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	calls.Obstacles.Ask(&req.UnknownTags)
-	resp, err := req.RequestWith(ctx, b)
-	if err != nil || !calls.Obstacles.Has(&resp.UnknownTags) {
-		return nil, err
+	all, err := calls.Obstacles.Send(ctx, b, calls.Empty{})
+	if errors.Is(err, calls.ErrAbsent) {
+		return nil, nil
 	}
-	return calls.Obstacles.Get(&resp.UnknownTags)
+	return all, err
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -108,7 +108,9 @@ func (c *Check) prepare(ctx context.Context) (*layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	registered, err := ops.Get(ctx, c.Client, func(c *ops.Client) ([]int32, error) { return registeredBrokers(ctx, c) })
+	registered, err := ops.Get(ctx, c.Client, func(c *ops.Client) (*kmsg.DescribeClusterResponse, error) {
+		return calls.DescribeCluster(ctx, c, calls.WithFenced)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -125,21 +127,8 @@ func (c *Check) prepare(ctx context.Context) (*layout, error) {
 		}
 	}
 	up := cluster.Brokers.NodeIDs()
-	down := slices.DeleteFunc(registered, func(broker int32) bool { return slices.Contains(up, broker) })
+	down := slices.DeleteFunc(calls.BrokerIDs(registered), func(broker int32) bool { return slices.Contains(up, broker) })
 	return &layout{topic: details[0], up: up, down: down}, nil
-}
-
-func registeredBrokers(ctx context.Context, c *ops.Client) (brokers []int32, err error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	for _, broker := range resp.Brokers {
-		brokers = append(brokers, broker.NodeID)
-	}
-	return brokers, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // remnants adds the deadlines, and joins the sightings that differ only in their broker or in the form of their key.

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
@@ -105,14 +103,7 @@ func queryProgress(ctx context.Context, c *ops.Client, coordinator int32, g *Det
 	if g.Type == string(groupadmin.Share) {
 		q.Topics = g.Topics()
 	}
-	req := kmsg.NewPtrDescribeClusterRequest()
-	calls.Progress.PutQuery(&req.UnknownTags, q)
-
-	resp, err := req.RequestWith(ctx, c.Broker(int(coordinator)))
-	if err != nil {
-		return nil, err
-	}
-	report, err := calls.Progress.Get(&resp.UnknownTags)
+	report, err := calls.Progress.Send(ctx, c.Broker(int(coordinator)), q)
 	if err != nil {
 		return nil, err
 	}

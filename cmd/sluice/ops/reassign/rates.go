@@ -2,10 +2,8 @@ package reassign
 
 import (
 	"context"
+	"errors"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
@@ -31,18 +29,10 @@ func ReadRates(ctx context.Context, v *cluster.View) Rates {
 
 	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
-	req := kmsg.NewPtrDescribeClusterRequest()
-	calls.Traffic.Ask(&req.UnknownTags)
-
-	resp, err := req.RequestWith(ctx, v.Source)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
+	report, err := calls.Traffic.Send(ctx, v.Source, calls.Empty{})
+	if err != nil && !errors.Is(err, calls.ErrAbsent) {
 		return Rates{Problem: err.Error()}
 	}
-
-	report, err := calls.Traffic.Get(&resp.UnknownTags)
 	return Rates{Problem: report.Error, known: err == nil && report.Error == "", report: report}
 }
 

@@ -2,31 +2,30 @@ package schemas
 
 import (
 	"context"
-	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
-	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // Discover returns the URLs at which the brokers serve the cluster's registry. Its error is of kind NotFound if no
 // broker serves one.
 func Discover(ctx context.Context, c *ops.Client) (urls []string, clusterID string, err error) {
-	first, cluster, err := registryURL(ctx, c.Client)
+	cluster, err := calls.DescribeCluster(ctx, c, calls.RegistryURL.With(calls.Empty{}))
 	if err != nil {
 		return nil, "", err
 	}
+	first, _ := calls.RegistryURL.Get(&cluster.UnknownTags)
+	if first != "" {
+		urls = append(urls, string(first))
+	}
+
 	others, cancel := ops.Optional(ctx)
 	defer cancel()
-	urls = make([]string, len(cluster.Brokers))
-	task.Parallel(ctx, len(urls), func(i int) { // A broker that does not respond is no use as a fallback.
-		urls[i], _, _ = registryURL(others, c.Broker(int(cluster.Brokers[i].NodeID)))
-	})
-	urls = slices.DeleteFunc(urls, func(url string) bool { return url == "" || url == first })
-	if first != "" {
-		urls = slices.Insert(urls, 0, first)
+	replies, _ := calls.SendAll(others, calls.RegistryURL, c.Broker, calls.BrokerIDs(cluster), calls.Empty{}) // It needs no permission.
+	for _, r := range replies {
+		if r.Value != "" && r.Value != first { // A broker that does not respond is no use as a fallback.
+			urls = append(urls, string(r.Value))
+		}
 	}
 	if len(urls) == 0 {
 		return nil, "", ops.Errorf(ops.NotFound, "no broker serves a schema registry; set sluice.schema.registry.listeners on the "+
@@ -48,15 +47,4 @@ func (r *Registry) CheckCluster(ctx context.Context, clusterID string) error {
 		return nil
 	}
 	return err
-}
-
-func registryURL(ctx context.Context, broker kmsg.Requestor) (string, *kmsg.DescribeClusterResponse, error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	calls.RegistryURL.Ask(&req.UnknownTags)
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return "", nil, err
-	}
-	url, _ := calls.RegistryURL.Get(&resp.UnknownTags)
-	return string(url), resp, nil
 }

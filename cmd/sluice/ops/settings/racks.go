@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/config"
@@ -23,10 +24,8 @@ func UnknownRacks(ctx context.Context, c *ops.Client, list string) string {
 
 	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, c)
-	if err != nil || resp.ErrorCode != 0 {
+	resp, err := calls.DescribeCluster(ctx, c, calls.WithFenced)
+	if err != nil {
 		return ""
 	}
 

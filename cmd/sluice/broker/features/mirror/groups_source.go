@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 )
@@ -57,13 +58,11 @@ func (s source) configuredGroups(ctx context.Context, offered apis) (ids []strin
 // not describe.
 func (s source) mayDescribeCluster(ctx context.Context, offered apis) (bool, error) {
 	if _, ok := offered[kmsg.DescribeCluster]; ok {
-		req := kmsg.NewPtrDescribeClusterRequest()
-		req.IncludeClusterAuthorizedOperations = true
-		resp, err := req.RequestWith(ctx, s)
-		if err != nil {
+		resp, err := calls.DescribeCluster(ctx, s, calls.WithOperations)
+		if resp == nil {
 			return false, explain(err)
 		}
-		if operations := resp.ClusterAuthorizedOperations; resp.ErrorCode == 0 && operations >= 0 {
+		if operations := resp.ClusterAuthorizedOperations; err == nil && operations >= 0 {
 			return operations&(1<<kmsg.ACLOperationDescribe) != 0, nil
 		}
 	}

@@ -1,0 +1,57 @@
+package calls
+
+import (
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+var (
+	anyone    []acl.Operation
+	describer = []acl.Operation{acl.Describe}
+)
+
+// The calls. A handler still omits the topics and groups that the client may not describe.
+var (
+	// Self describes the responding node, and is as open as /readyz.
+	Self = Call[Empty, SelfReport]{Tag: 0x5399, Name: "description", Needs: anyone, Alone: true, Unguarded: true}
+	// Report is a node's part of sluice cluster report. The query is the node's id.
+	Report = Call[int32, NodeReport]{
+		Tag: 0x51FE, Name: "report", Needs: []acl.Operation{acl.Alter, acl.DescribeConfigs}, Alone: true,
+		MaxQuery: 16, IgnoreInvalid: true,
+	}
+	// Traffic has the rates by which the active controller balances. A single node has none.
+	Traffic = Call[Empty, TrafficReport]{Tag: 0x53B0, Name: "traffic report", Needs: describer, Alone: true}
+	// Uses has the broker's client history. A client that only tries whether it may see the history leaves no denial in it.
+	Uses = Call[uses.Query, uses.Report]{
+		Tag: 0x53C0, Name: "client history", Needs: describer, Denial: RejectUnaudited, Alone: true, MaxQuery: 4 << 10,
+	}
+
+	// RegistryURL is the URL of the broker's schema registry, if it serves one.
+	RegistryURL = Call[Empty, Text]{Tag: 0x51E8, Name: "schema registry", Needs: anyone}
+	// Controllers lists the dedicated controllers. The query is nil.
+	Controllers = Call[[]Controller, []Controller]{Tag: 0x51F2, Name: "list of controllers", Needs: describer, Denial: Omit}
+	// ReplicaCounts includes the topics that Metadata hides. The same permission shows their replicas in DescribeLogDirs.
+	ReplicaCounts = Call[Empty, Counts]{Tag: 0x51F3, Name: "count of replicas", Needs: describer, Denial: Omit}
+	// Retired lists the brokers that are drained, have no replicas and are down. It is as open as safe-to-restart.
+	Retired = Call[Empty, []int32]{Tag: 0x51D6, Name: "list of retired brokers", Needs: anyone}
+	// Problems lists the problems of the broker and of the dedicated controllers.
+	Problems = Call[Empty, ProblemList]{Tag: 0x51FA, Name: "list of problems", Needs: anyone}
+	// Obstacles lists the reasons against a rolling restart, and is as open as /readyz.
+	Obstacles = Call[Empty, []string]{Tag: 0x5264, Name: "list of obstacles", Needs: anyone}
+	// Latency has the broker's recent produce latency.
+	Latency = Call[Empty, LatencyReport]{
+		Tag: 0x5347, Name: "latency report", Needs: describer,
+		Denial: Omit, DeniedField: func(r *LatencyReport) *bool { return &r.Denied },
+	}
+	// Decisions lists the broker's recent decisions about clients.
+	Decisions = Call[Empty, DecisionList]{
+		Tag: 0x5210, Name: "list of decisions", Needs: describer,
+		Denial: Omit, DeniedField: func(l *DecisionList) *bool { return &l.Denied },
+	}
+	// Progress has the samples of all brokers for one group. The query has room for a few thousand topics.
+	Progress = Call[ProgressQuery, activity.Report]{
+		Tag: 0x51FB, Name: "progress report", Needs: describer, On: func(q ProgressQuery) acl.Resource { return acl.Group(q.Group) },
+		Denial: Omit, MaxQuery: 256 << 10, IgnoreInvalid: true,
+	}
+)
