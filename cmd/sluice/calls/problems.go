@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share"
@@ -96,34 +94,4 @@ func (s Stuck) Problem() health.Problem {
 			"partitions of group %q", s.Group)
 	}
 	return p
-}
-
-// JobProblems describes the jobs that are stopped or have no author.
-func JobProblems(jobs []authors.Job) (all []health.Problem) {
-	var unchecked []string
-	for _, j := range jobs {
-		if j.Stopped != "" {
-			all = append(all, health.Problem{Kind: "author_denied", Text: j.State(), Remedy: authors.Remedy})
-		} else if j.Author == "" {
-			unchecked = append(unchecked, j.String())
-		}
-	}
-	if len(unchecked) > 0 {
-		all = append(all, health.Problem{
-			Kind: "no_author", Remedy: "record one with sluice acl take-over --no-author",
-			Text: fmt.Sprintf("no author is recorded for %s, so no revocation stops that work", wording.SomeOf(unchecked)),
-		})
-	}
-	return all
-}
-
-// ApplyProblems describes the declared resources that a broker has failed to apply, given one per line.
-func ApplyProblems(failures string) (all []health.Problem) {
-	for line := range strings.Lines(failures) {
-		all = append(all, health.Problem{
-			Kind: "not_applied", Text: "a declared resource is not applied: " + strings.TrimSpace(line),
-			Remedy: "correct the declaration, or run sluice apply with it; the broker retries",
-		})
-	}
-	return all
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/manifest"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
@@ -193,4 +194,15 @@ func (n *Node) hasUserTopic() bool {
 		}
 	}
 	return false
+}
+
+// applyProblems describes the declared resources that a broker has failed to apply, given one per line.
+func applyProblems(failures string) (all []health.Problem) {
+	for line := range strings.Lines(failures) {
+		all = append(all, health.Problem{
+			Kind: "not_applied", Text: "a declared resource is not applied: " + strings.TrimSpace(line),
+			Remedy: "correct the declaration, or run sluice apply with it; the broker retries",
+		})
+	}
+	return all
 }

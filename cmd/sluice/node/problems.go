@@ -19,7 +19,7 @@ func (n *Node) problems() []health.Problem {
 	}
 	all := slices.Concat(n.parts.Problems(), n.connectionProblems(), n.diskProblems(), n.metadataProblems(), watch.problems(n.controller.Image()),
 		n.logins.problems(n.controller.NodeID(), n.controller.Image().FeatureLevel()), n.securityProblems(), n.sharedAddresses(),
-		n.broker.FailingRequests(), n.writes.problems(), n.zooKeeperProblems(), calls.ApplyProblems(n.declared.unapplied()))
+		n.broker.FailingRequests(), n.writes.problems(), n.zooKeeperProblems(), applyProblems(n.declared.unapplied()))
 	for _, err := range []error{n.groups.Unreadable(), n.broker.Shares.Unreadable(), n.broker.Txns.Unreadable()} {
 		if err != nil {
 			all = append(all, health.Problem{
@@ -98,7 +98,7 @@ func (n *Node) metadataProblems() (all []health.Problem) {
 	}
 	img := n.controller.Image()
 	if n.broker.Authorizer != nil {
-		all = calls.JobProblems(n.broker.Authorizer.Survey(img, authors.JobQuery{MetadataOnly: true}, nil).Jobs())
+		all = jobProblems(n.broker.Authorizer.Survey(img, authors.JobQuery{MetadataOnly: true}, nil).Jobs())
 	}
 	if img.Restoring() {
 		return append(all, restoreRunning)

@@ -7,7 +7,9 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -79,6 +81,25 @@ func (n *Node) securityProblems() (all []health.Problem) {
 			continue
 		}
 		return append(all, p)
+	}
+	return all
+}
+
+// jobProblems describes the jobs that are stopped or have no author.
+func jobProblems(jobs []authors.Job) (all []health.Problem) {
+	var unchecked []string
+	for _, j := range jobs {
+		if j.Stopped != "" {
+			all = append(all, health.Problem{Kind: "author_denied", Text: j.State(), Remedy: authors.Remedy})
+		} else if j.Author == "" {
+			unchecked = append(unchecked, j.String())
+		}
+	}
+	if len(unchecked) > 0 {
+		all = append(all, health.Problem{
+			Kind: "no_author", Remedy: "record one with sluice acl take-over --no-author",
+			Text: fmt.Sprintf("no author is recorded for %s, so no revocation stops that work", wording.SomeOf(unchecked)),
+		})
 	}
 	return all
 }
