@@ -2,9 +2,9 @@
 // no error, so it keeps writing to the former leader until it next refreshes its metadata, which can take ten minutes.
 //
 //	former leader                                   leader
-//	Add ──► the partition's queue ── methodOffer ──► opens a stream
-//	        one round at a time   ◄─ streamRound ──  reads each batch, waits for admission and appends
-//	                              ◄─ how many it has appended
+//	Add ──► a queue for each      ── methodOffer ──► opens a stream
+//	        partition; its head   ◄─ streamRound ──  reads each batch, waits for admission and appends
+//	        joins the next round  ◄─ how many it has appended of each partition
 //
 // The leader fetches a round, because a call is small and shares its connection with votes and heartbeats.
 //
@@ -17,6 +17,8 @@
 //	F3  A partition's batches are appended in the order of Add. While its queue has any, later batches join it, also
 //	    if this broker leads again.
 //	F4  The queues hold memory.ForwardBytes, plus one batch for each connection, whose reader then waits.
+//	F5  A leader gets one round at a time, so any number of partitions takes one of the calls and streams that it allows.
 //
-// Goroutines: one task for each partition with a queue. Close drops what is left, and waits for them.
+// Goroutines: one task for each partition with a queue, and one for each leader with a round.
+// Close drops what is left, and waits for them.
 package forward

@@ -4,8 +4,6 @@ import (
 	"context"
 	"io"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
@@ -16,68 +14,85 @@ type Log interface {
 	// Append waits until a batch of this size is admitted. It then calls read once, and appends the result. After an
 	// error nothing of the batch is in the log.
 	Append(ctx context.Context, size int, read func() (batch.Batch, error)) error
-	// Sync starts the sync of the appended batches.
+	// Sync starts the sync of the appended batches, also those of other partitions.
 	Sync()
 }
 
-var errMalformed = kafkaproto.Faultf(kerr.CorruptMessage, "the batch is malformed or too large")
-
-// receive serves methodOffer.
-func (s *Service) receive(ctx context.Context, from kafkaproto.NodeID, name roundName) (outcome, error) {
-	log, err := s.o.Open(kafkaproto.PartitionID{Topic: name.Topic, Partition: name.Partition})
-	if err != nil {
-		return outcome{Code: kafkaproto.Code(err)}, nil
+// receive serves methodOffer. Once the stream has broken, the outcomes have no error, and the sender offers the rest again.
+func (s *Service) receive(ctx context.Context, from kafkaproto.NodeID, o offer) ([]outcome, error) {
+	outcomes, logs := make([]outcome, len(o.Parts)), make([]Log, len(o.Parts))
+	var opened Log
+	for i, p := range o.Parts {
+		log, err := s.o.Open(kafkaproto.PartitionID{Topic: p.Topic, Partition: p.Partition})
+		outcomes[i].Code = kafkaproto.Code(err)
+		if err == nil {
+			logs[i] = log
+			opened = log
+		}
+	}
+	if opened == nil {
+		return outcomes, nil
 	}
 
-	request, err := methodOffer.Request.Encode(name)
+	request, err := methodOffer.Request.Encode(o)
 	if err != nil {
-		return outcome{}, err
+		return nil, err
 	}
 	stream, err := s.peers.OpenStream(ctx, from, streamRound, request)
 	if err != nil {
-		return outcome{}, nil // The sender may offer the batches again.
+		return outcomes, nil
 	}
 	defer stream.Close()
-	defer log.Sync()
+	defer opened.Sync()
 
-	var result outcome
-	for {
-		appended, err := appendNext(ctx, log, stream)
-		if !appended {
-			result.Code = kafkaproto.Code(err)
-			return result, nil
+	for i, p := range o.Parts {
+		for range p.Batches {
+			if takeNext(ctx, stream, logs[i], &outcomes[i]) != nil {
+				return outcomes, nil
+			}
 		}
-		result.Appended++
 	}
+	return outcomes, nil
 }
 
-// appendNext returns an error only if the log has rejected the batch. The end of the stream is none, whatever its cause.
-func appendNext(ctx context.Context, log Log, stream io.Reader) (appended bool, rejection error) {
+// takeNext appends the stream's next batch, or skips it if its part has failed. An error means that the stream has broken.
+func takeNext(ctx context.Context, stream io.Reader, log Log, result *outcome) error {
 	var head [batch.HeaderSize]byte
 	if _, err := io.ReadFull(stream, head[:]); err != nil {
-		return false, nil
+		return err
 	}
 	header, err := batch.PeekHeader(head[:])
-	if err != nil || header.Size() > batch.ReadLimit() {
-		return false, errMalformed
+	if err != nil {
+		return err
 	}
 
-	var held memory.Reservation
-	defer held.Release()
-	var unread error
-	err = log.Append(ctx, header.Size(), func() (records batch.Batch, _ error) {
-		held, unread = memory.Reads.ReserveContext(ctx, header.Size())
-		if unread == nil {
-			records = append(make(batch.Batch, 0, header.Size()), head[:]...)[:header.Size()]
-			_, unread = io.ReadFull(stream, records[len(head):])
+	body := &io.LimitedReader{R: stream, N: int64(header.Size() - len(head))}
+	if result.Code == 0 {
+		var held memory.Reservation
+		defer held.Release()
+		var broken error
+		rejection := log.Append(ctx, header.Size(), func() (records batch.Batch, _ error) {
+			held, broken = memory.Reads.ReserveContext(ctx, header.Size())
+			if broken == nil {
+				records = append(make(batch.Batch, 0, header.Size()), head[:]...)[:header.Size()]
+				_, broken = io.ReadFull(body, records[len(head):])
+			}
+			if broken != nil {
+				return nil, broken
+			}
+			return records, records.VerifyCRC()
+		})
+
+		switch {
+		case rejection == nil:
+			result.Appended++
+		case broken != nil || ctx.Err() != nil:
+			return rejection
+		default:
+			result.Code = kafkaproto.Code(rejection)
 		}
-		if unread != nil {
-			return nil, unread
-		}
-		return records, records.VerifyCRC()
-	})
-	if unread != nil || (err != nil && ctx.Err() != nil) {
-		return false, nil
 	}
-	return err == nil, err
+
+	_, err = io.CopyN(io.Discard, body, body.N)
+	return err
 }

@@ -17,8 +17,6 @@ const (
 	Patience = 5 * time.Second
 	// retryPause is short beside an election, so that the queue stays short too.
 	retryPause = 20 * time.Millisecond
-	// maxRoundBytes bounds what a failure of the leader can leave with an unknown outcome.
-	maxRoundBytes = 4 << 20
 )
 
 var (
@@ -31,21 +29,23 @@ var (
 
 // send owns a partition's queue until that is empty.
 func (s *Service) send(ctx context.Context, id kafkaproto.PartitionID) {
-	movedAt := s.o.Clock.Steady() // when a leader last took a batch
+	stuckSince := never // the end of the first attempt since the last progress; a slow leader does not count
 	for ctx.Err() == nil {
-		round := s.head(id)
-		appended, err := s.offer(ctx, id, round)
+		head := s.head(id)
+		appended, err := s.offer(ctx, id, head)
 		if appended > 0 {
-			movedAt = s.o.Clock.Steady()
-			if s.remove(id, round[:appended], nil) {
+			stuckSince = never
+			if s.remove(id, head[:appended], nil) {
 				return
 			}
 		}
 
-		lost := round[appended:]
+		lost := head[appended:]
 		again := errors.Is(err, errAgain)
 		if again {
-			lost = overdue(lost, movedAt, s.o.Clock.Steady())
+			now := s.o.Clock.Steady()
+			stuckSince = min(stuckSince, now)
+			lost = overdue(lost, stuckSince, now)
 			err = errNoLeader
 		}
 		if len(lost) > 0 && s.remove(id, lost, err) {
@@ -59,36 +59,32 @@ func (s *Service) send(ctx context.Context, id kafkaproto.PartitionID) {
 }
 
 // overdue returns the first batches, as far as they have waited for Patience without progress.
-func overdue(round []queued, movedAt, now time.Duration) []queued {
-	waits := func(q queued) bool { return now < max(q.addedAt, movedAt)+Patience }
-	if n := slices.IndexFunc(round, waits); n >= 0 {
-		return round[:n]
+func overdue(batches []queued, stuckSince, now time.Duration) []queued {
+	waits := func(q queued) bool { return now < max(q.addedAt, stuckSince)+Patience }
+	if n := slices.IndexFunc(batches, waits); n >= 0 {
+		return batches[:n]
 	}
-	return round
+	return batches
 }
 
-// offer returns how many batches of a round the leader has appended, and the reason if that is not all.
-func (s *Service) offer(ctx context.Context, id kafkaproto.PartitionID, round []queued) (appended int, _ error) {
+// offer returns how many of a partition's batches the leader has appended, and the reason if that is not all.
+func (s *Service) offer(ctx context.Context, id kafkaproto.PartitionID, batches []queued) (appended int, _ error) {
 	leader, _, known := s.o.Leader(id)
 	if !known {
 		return 0, errAgain
 	}
 
-	name := s.offers.add(id, leader, round)
-	result, err := methodOffer.Call(ctx, s.peers, leader, name)
-	switch fetched := s.offers.withdraw(name); {
-	case err != nil && !fetched:
-		return 0, errAgain
-	case err != nil || result.Appended < 0 || int(result.Appended) > len(round):
-		return 0, errUnknown
-	}
-
+	result, err := task.Await(ctx, func(done func(outcome, error)) { s.board(leader, load{id: id, batches: batches, done: done}) })
 	cause := kerr.ErrorForCode(result.Code)
-	if cause == nil || errors.Is(cause, kerr.NotLeaderForPartition) {
-		cause = errAgain // Without an error, the stream broke before the other batches, if there are any.
+	switch {
+	case ctx.Err() != nil && err != nil:
+		return 0, errStopping
+	case err != nil:
+		return 0, err
+	case result.Appended == len(batches):
+		return result.Appended, nil
+	case cause == nil || errors.Is(cause, kerr.NotLeaderForPartition): // Without an error, the stream has broken.
+		return result.Appended, errAgain
 	}
-	if int(result.Appended) == len(round) {
-		cause = nil
-	}
-	return int(result.Appended), cause
+	return result.Appended, cause
 }

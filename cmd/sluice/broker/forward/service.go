@@ -30,9 +30,10 @@ type Options struct {
 
 // Service passes batches on, and appends those of other brokers. A nil Service accepts none.
 type Service struct {
-	o      Options
-	peers  *host.Peers
-	offers offers
+	o        Options
+	peers    *host.Peers
+	offers   offers
+	boarding boarding
 
 	passed, dropped atomic.Int64
 
@@ -56,6 +57,8 @@ const queuedOverhead = 512
 // New starts to serve the other brokers.
 func New(o Options) *Service {
 	s := &Service{o: o, peers: o.Peers.OwnedBy(o.Tasks), queues: make(map[kafkaproto.PartitionID][]queued)}
+	s.offers.byNumber = make(map[uint64]offered)
+	s.boarding.byLeader = make(map[kafkaproto.NodeID][]load)
 	methodOffer.Handle(s.peers, s.receive)
 	s.peers.HandleStream(streamRound, s.offers.fetch)
 	return s
@@ -123,7 +126,7 @@ func (s *Service) Add(id kafkaproto.PartitionID, records batch.Batch, dropped fu
 
 func (q queued) size() int64 { return int64(len(q.records)) + queuedOverhead }
 
-// head returns the batches of the next round: at least one, and more up to maxRoundBytes.
+// head returns the batches for the next round: at least one, and more up to maxRoundBytes.
 func (s *Service) head(id kafkaproto.PartitionID) []queued {
 	s.mu.Lock()
 	defer s.mu.Unlock()

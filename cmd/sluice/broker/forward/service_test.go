@@ -27,6 +27,7 @@ type rig struct {
 	*Service
 	t          *testing.T
 	leaderless atomic.Bool
+	to         kafkaproto.PartitionID // of the next batch
 
 	mu       sync.Mutex
 	appended []int64
@@ -37,7 +38,7 @@ type rig struct {
 
 func bubbleTest(t *testing.T, body func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, decide: func(context.Context, int64) error { return nil }}
+		r := &rig{t: t, to: partition, decide: func(context.Context, int64) error { return nil }}
 		tasks := task.NewGroup(clock.System, nil)
 		r.Service = New(Options{
 			Clock: clock.System, Tasks: tasks, Tenures: NewTenures(),
@@ -76,7 +77,7 @@ func (r *rig) add(n int64, valueBytes int) <-chan struct{} {
 	}
 
 	defer clear(records) // The caller's frame is recycled.
-	return r.Add(partition, records, func(error) {
+	return r.Add(r.to, records, func(error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.lost = append(r.lost, n)
@@ -108,8 +109,8 @@ func (r *rig) wantEmpty() {
 	r.t.Helper()
 	r.Service.mu.Lock()
 	defer r.Service.mu.Unlock()
-	if r.Queues() != 0 || r.bytes != 0 || len(r.offers.byName) != 0 {
-		r.t.Fatalf("%d queues, %d bytes and %d offers are left", r.Queues(), r.bytes, len(r.offers.byName))
+	if r.Queues() != 0 || r.bytes != 0 || len(r.offers.byNumber) != 0 {
+		r.t.Fatalf("%d queues, %d bytes and %d offers are left", r.Queues(), r.bytes, len(r.offers.byNumber))
 	}
 }
 
@@ -151,6 +152,22 @@ func TestLeaderThatGivesWayAmidARound(t *testing.T) {
 	})
 }
 
+func TestWaitForASlowLeaderUsesNoPatience(t *testing.T) {
+	bubbleTest(t, func(r *rig) {
+		var rejected atomic.Bool
+		r.decide = func(context.Context, int64) error {
+			if rejected.Swap(true) {
+				return nil
+			}
+			time.Sleep(2 * Patience)
+			return kerr.NotLeaderForPartition
+		}
+		r.add(1, 10)
+		synctest.Sleep(3 * Patience)
+		r.want([]int64{1}, nil)
+	})
+}
+
 func TestRejectionDropsTheRestOfItsRound(t *testing.T) {
 	bubbleTest(t, func(r *rig) {
 		r.decide = func(_ context.Context, n int64) error {
@@ -170,8 +187,8 @@ func TestRejectionDropsTheRestOfItsRound(t *testing.T) {
 // The leader appends the batches, and its response is lost.
 func TestFetchedBatchIsNeverOfferedAgain(t *testing.T) {
 	bubbleTest(t, func(r *rig) {
-		methodOffer.Handle(r.peers, func(ctx context.Context, from kafkaproto.NodeID, name roundName) (outcome, error) {
-			result, err := r.receive(ctx, from, name)
+		methodOffer.Handle(r.peers, func(ctx context.Context, from kafkaproto.NodeID, o offer) ([]outcome, error) {
+			result, err := r.receive(ctx, from, o)
 			return result, errors.Join(err, errors.New("the connection broke"))
 		})
 		r.addWithoutLeader(1, 2)
@@ -184,17 +201,17 @@ func TestFetchedBatchIsNeverOfferedAgain(t *testing.T) {
 // The first call fails, and reaches the leader only after a second has succeeded.
 func TestWithdrawnRoundCannotBeFetched(t *testing.T) {
 	bubbleTest(t, func(r *rig) {
-		var late atomic.Pointer[roundName]
-		methodOffer.Handle(r.peers, func(ctx context.Context, from kafkaproto.NodeID, name roundName) (outcome, error) {
-			if late.CompareAndSwap(nil, &name) {
-				return outcome{}, errors.New("the connection broke")
+		var late atomic.Pointer[offer]
+		methodOffer.Handle(r.peers, func(ctx context.Context, from kafkaproto.NodeID, o offer) ([]outcome, error) {
+			if late.CompareAndSwap(nil, &o) {
+				return nil, errors.New("the connection broke")
 			}
-			return r.receive(ctx, from, name)
+			return r.receive(ctx, from, o)
 		})
 		r.addWithoutLeader(1, 2)
 		synctest.Sleep(time.Second)
 
-		if result, err := r.receive(r.t.Context(), 1, *late.Load()); err != nil || result.Appended != 0 {
+		if result, err := r.receive(r.t.Context(), 1, *late.Load()); err != nil || result[0].Appended != 0 {
 			r.t.Errorf("the late call gives %+v, %v", result, err)
 		}
 		r.want([]int64{1, 2}, nil)
@@ -222,6 +239,49 @@ func TestSlowLeaderSlowsTheSender(t *testing.T) {
 		synctest.Sleep(time.Minute)
 		r.want(all, nil)
 		r.wantEmpty()
+	})
+}
+
+// Each partition has two batches. The leader rejects the first of one partition, whose second must not follow.
+func TestManyPartitionsShareFewRounds(t *testing.T) {
+	bubbleTest(t, func(r *rig) {
+		const partitions, rejected = 2500, 14
+		var rounds, running atomic.Int32
+		methodOffer.Handle(r.peers, func(ctx context.Context, from kafkaproto.NodeID, o offer) ([]outcome, error) {
+			defer running.Add(-1)
+			if running.Add(1) > 1 {
+				r.t.Error("the leader has two rounds at once")
+			}
+			rounds.Add(1)
+			time.Sleep(100 * time.Millisecond)
+			return r.receive(ctx, from, o)
+		})
+		r.decide = func(_ context.Context, n int64) error {
+			if n == rejected {
+				return errors.New("the log is offline")
+			}
+			return nil
+		}
+
+		r.leaderless.Store(true)
+		var want []int64
+		for n := range int64(2 * partitions) {
+			r.to.Partition = int32(n / 2)
+			r.add(n, 10)
+			if n/2 != rejected/2 {
+				want = append(want, n)
+			}
+		}
+		synctest.Wait()
+		r.leaderless.Store(false)
+		synctest.Sleep(time.Second)
+
+		slices.SortStableFunc(r.appended, func(a, b int64) int { return int(a/2 - b/2) })
+		r.want(want, []int64{rejected, rejected + 1})
+		r.wantEmpty()
+		if n := rounds.Load(); n > 4 {
+			r.t.Errorf("the batches took %d rounds", n)
+		}
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 // Window is how long a former leader passes batches on. At their defaults, clients refresh their metadata within it.
 const Window = 15 * time.Minute
 
-// leading stands for the end of a tenure that has not ended.
-const leading = time.Duration(math.MaxInt64)
+// never is a time that has not come, such as the end of a present tenure.
+const never = time.Duration(math.MaxInt64)
 
 // Tenures remembers when this broker stopped leading each partition, also one whose replica has moved away. Its times
 // are monotonic.
@@ -29,8 +29,8 @@ func (t *Tenures) Note(id kafkaproto.PartitionID, leads bool, now time.Duration)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if leads {
-		t.ended[id] = leading
-	} else if t.ended[id] == leading {
+		t.ended[id] = never
+	} else if t.ended[id] == never {
 		t.ended[id] = now
 	}
 }

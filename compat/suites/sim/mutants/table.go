@@ -336,7 +336,7 @@ var mutants = append([]mutant{
 		direct("compat/suites/operations", "TestAcksOneLosesNothingWhenItsLeaderIsCutOff")},
 	{"acks=1 needs min.insync.replicas", "replica/engine/partition.go", "r.enoughToAppend(o.All)", "r.enoughToAppend(true)",
 		direct("compat/suites/operations", "TestAcksOneNeedsAMajorityAndNoMore")},
-	{"acks=0: a fetched batch is forwarded again", "cmd/sluice/broker/forward/send.go", "err != nil && !fetched", "err != nil && (fetched || true)",
+	{"acks=0: a fetched batch is forwarded again", "cmd/sluice/broker/forward/round.go", "err != nil && !fetched", "err != nil && (fetched || true)",
 		direct("cmd/sluice/broker/forward", "TestFetchedBatchIsNeverOfferedAgain")},
 	{"acks=0: a direct batch overtakes forwarded ones", "cmd/sluice/broker/api/produce_forward.go", "b.Forwarder.Holds(id) || ", "",
 		direct("compat/suites/operations", "TestMovesOfLeadershipLoseAndRepeatNothing")},
