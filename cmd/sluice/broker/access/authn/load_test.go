@@ -158,7 +158,7 @@ func TestScramHidesUnknownUsers(t *testing.T) {
 		_, saltAndIterations, _ := strings.Cut(string(step.Challenge), ",")
 		return saltAndIterations
 	}
-	const saltBits = 130 // as in Kafka
+	const saltBits = 130                    // as in Kafka
 	form := func(challenge string) string { // A salt is a random number in base 36, so its length varies.
 		encoded, iterations, _ := strings.Cut(strings.TrimPrefix(challenge, "s="), ",")
 		salt, err := base64.StdEncoding.DecodeString(encoded)
