@@ -50,7 +50,7 @@ func BenchmarkWalk(b *testing.B) {
 			one := Batch(workload(w.n, w.size))
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, ok := walk(one.Payload(), one.Count(), one.BaseTimestamp()); !ok {
+				if _, ok := walkWith(one.Payload(), one.Count(), one.BaseTimestamp(), nil); !ok {
 					b.Fatal("refused")
 				}
 			}

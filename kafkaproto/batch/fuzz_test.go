@@ -90,7 +90,7 @@ func FuzzEach(f *testing.F) {
 			t.Fatalf("error is %v", err)
 		}
 		if b.Codec() == None {
-			if _, ok := walk(payload, b.Count(), 0); ok != (err == nil) {
+			if _, ok := walkWith(payload, b.Count(), 0, nil); ok != (err == nil) {
 				t.Fatalf("walk says %v, Each says %v", ok, err)
 			}
 		}

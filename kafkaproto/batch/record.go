@@ -53,16 +53,13 @@ type walked struct {
 	covered  bool // a shortcut describes every record
 }
 
-// walk checks that p holds exactly count whole records and nothing else. It allocates nothing, and
+// walkWith checks that p holds exactly count whole records and nothing else. It allocates nothing, and
 // says only that something is wrong: decoding again says what.
 //
 //	length | attributes 1 | timestamp delta | offset delta | key | value | headers
 //
 // The quick way through a record takes numbers of one and two bytes and no headers, which is nearly
-// all there are; any other record goes through outline.read.
-func walk(p []byte, count int32, base int64) (walked, bool) { return walkWith(p, count, base, nil) }
-
-// walkWith is walk that also compares the records with a shortcut, unless that is nil.
+// all there are; any other record goes through outline.read. It also compares the records with a shortcut, unless that is nil.
 func walkWith(p []byte, count int32, base int64, s *Shortcut) (walked, bool) {
 	w := walked{max: NoTimestamp, min: math.MaxInt64}
 	var o outline

@@ -116,7 +116,7 @@ func TestEachIsStrict(t *testing.T) {
 			if _, err := collect(b, 0); !errors.Is(err, ErrMalformed) || kafkaproto.IsCorrupt(err) {
 				t.Fatalf("Each with a right CRC: %v", err)
 			}
-			if _, ok := walk(c.payload, c.count, 0); ok {
+			if _, ok := walkWith(c.payload, c.count, 0, nil); ok {
 				t.Fatal("walk accepts it")
 			}
 			b[17]++
@@ -174,7 +174,7 @@ func TestWalkAgreesWithEach(t *testing.T) {
 		binary.BigEndian.PutUint32(changed[atCount:], uint32(count))
 		recrc(changed)
 
-		w, ok := walk(p, count, one.BaseTimestamp())
+		w, ok := walkWith(p, count, one.BaseTimestamp(), nil)
 		got, err := collect(Batch(changed), 0)
 		var keys [][]byte
 		if whole := Batch(changed).Keys(func(key []byte) { keys = append(keys, key) }); ok != (err == nil) || whole != ok {

@@ -3,6 +3,7 @@ package batch
 import (
 	"encoding/binary"
 	"fmt"
+	"io"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
@@ -21,14 +22,27 @@ func (a *appender) Write(p []byte) (int, error) {
 
 // Encoders are pooled by level, since a level is fixed when an encoder is made.
 
-type gzipEncoder struct {
-	zw  *gzip.Writer
+type streamEncoder struct {
+	zw interface {
+		io.WriteCloser
+		Reset(io.Writer)
+	}
 	out appender
 }
 
-type lz4Encoder struct {
-	zw  *lz4.Writer
-	out appender
+// encode appends the compressed form of src to dst. After a success, it puts the encoder into the pool.
+func (e *streamEncoder) encode(dst, src []byte, pool *sync.Pool) ([]byte, error) {
+	e.out.b = dst
+	e.zw.Reset(&e.out)
+	if _, err := e.zw.Write(src); err != nil {
+		return dst, err
+	}
+	if err := e.zw.Close(); err != nil {
+		return dst, err
+	}
+	dst, e.out.b = e.out.b, nil
+	pool.Put(e)
+	return dst, nil
 }
 
 const (
@@ -51,7 +65,7 @@ func shrinkGzip(dst, src []byte, level int) ([]byte, error) {
 	if level < 1 || level > maxGzipLevel {
 		level = 0
 	}
-	e, ok := gzipEncoders[level].Get().(*gzipEncoder)
+	e, ok := gzipEncoders[level].Get().(*streamEncoder)
 	if !ok {
 		wanted := level
 		if wanted == 0 {
@@ -61,19 +75,9 @@ func shrinkGzip(dst, src []byte, level int) ([]byte, error) {
 		if err != nil {
 			return dst, fmt.Errorf("gzip level %d: %w", wanted, err)
 		}
-		e = &gzipEncoder{zw: zw}
+		e = &streamEncoder{zw: zw}
 	}
-	e.out.b = dst
-	e.zw.Reset(&e.out)
-	if _, err := e.zw.Write(src); err != nil {
-		return dst, err
-	}
-	if err := e.zw.Close(); err != nil {
-		return dst, err
-	}
-	dst, e.out.b = e.out.b, nil
-	gzipEncoders[level].Put(e)
-	return dst, nil
+	return e.encode(dst, src, &gzipEncoders[level])
 }
 
 // xerialBlock is the chunk size of snappy-java's framing.
@@ -103,30 +107,21 @@ func shrinkLZ4(dst, src []byte, level int) ([]byte, error) {
 		level = 0
 	}
 	level = min(level, maxLZ4Level)
-	e, ok := lz4Encoders[level].Get().(*lz4Encoder)
+	e, ok := lz4Encoders[level].Get().(*streamEncoder)
 	if !ok {
-		e = &lz4Encoder{zw: lz4.NewWriter(nil)}
+		zw := lz4.NewWriter(nil)
+		e = &streamEncoder{zw: zw}
 		speed := lz4.Fast
 		if level > 0 {
 			speed = lz4.CompressionLevel(1 << (8 + level)) // lz4.Level1 is 1<<9
 		}
-		err := e.zw.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false),
+		err := zw.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false),
 			lz4.CompressionLevelOption(speed), lz4.ConcurrencyOption(1))
 		if err != nil {
 			return dst, fmt.Errorf("lz4 level %d: %w", level, err)
 		}
 	}
-	e.out.b = dst
-	e.zw.Reset(&e.out)
-	if _, err := e.zw.Write(src); err != nil {
-		return dst, err
-	}
-	if err := e.zw.Close(); err != nil {
-		return dst, err
-	}
-	dst, e.out.b = e.out.b, nil
-	lz4Encoders[level].Put(e)
-	return dst, nil
+	return e.encode(dst, src, &lz4Encoders[level])
 }
 
 // shrinkZstd writes one frame that says its content size, so that a reader can size its output.

@@ -115,10 +115,7 @@ type headerHash struct {
 	seed uint64
 }
 
-// NewHasher makes one for fields.
-func NewHasher(fields []Field) *Hasher { return NewSchemaHasher(fields, nil) }
-
-// NewSchemaHasher is like NewHasher, and reads schema fields with the given schemas.
+// NewSchemaHasher returns a Hasher for fields. It reads schema fields with the given schemas, which may be nil.
 func NewSchemaHasher(fields []Field, schemas selector.Schemas) *Hasher {
 	h := new(Hasher)
 	for _, f := range fields {

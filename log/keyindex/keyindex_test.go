@@ -245,7 +245,7 @@ func TestFields(t *testing.T) {
 	r := &batch.Record{Key: []byte("k"), Headers: []batch.RecordHeader{
 		{Key: "a", Value: []byte("k")}, {Key: "a", Value: []byte("2")}, {Key: "b"}, {Key: "c", Value: []byte("3")},
 	}}
-	got := NewHasher(fields).Append(nil, r)
+	got := NewSchemaHasher(fields, nil).Append(nil, r)
 	want := []uint32{Key.Hash([]byte("k")), Field("header:a").Hash([]byte("k")), Field("header:a").Hash([]byte("2"))}
 	if !slices.Equal(got, want) || want[0] == want[1] {
 		t.Errorf("hashes %08x, want %08x", got, want)

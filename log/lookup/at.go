@@ -9,11 +9,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
-// At gives the record at an offset. When there is none the answer's Note says why.
-func At(l Log, off kafkaproto.Offset, uncommitted, noValue bool) (ask.Found, error) {
-	return findOffset(l, Question{At: &off, Uncommitted: uncommitted, NoValues: noValue})
-}
-
+// findOffset gives the record at an offset. When there is none the answer's Note says why.
 func findOffset(l Log, q Question) (ask.Found, error) {
 	off, uncommitted := *q.At, q.Uncommitted
 	for n := 1; ; n++ {

@@ -428,5 +428,6 @@ func TestLookups(t *testing.T) {
 
 // RecordAt looks for the record at an offset below the high watermark hw.
 func (l *Log) RecordAt(hw, off kafkaproto.Offset, uncommitted, noValue bool) (ask.Found, error) {
-	return l.lookup(func(r lookup.Log) (ask.Found, error) { return lookup.At(r, off, uncommitted, noValue) }, hw)
+	q := lookup.Question{At: &off, Uncommitted: uncommitted, NoValues: noValue}
+	return l.lookup(func(r lookup.Log) (ask.Found, error) { return lookup.Find(r, q) }, hw)
 }

@@ -26,8 +26,8 @@ const (
 	IfEmpty Tag[Empty, Empty] = 0x51F3
 	// FeatureStatus is a tag of UpdateFeatures.
 	FeatureStatus = Tag[Empty, feature.Status](feature.StatusTag)
-	// Explain is a tag of DescribeAcls.
-	Explain = Tag[Empty, aclwire.Explanation](aclwire.ExplainTag)
+	// Explain, in DescribeAcls, turns the filter into an operation to be decided, by default for the caller.
+	Explain Tag[Empty, aclwire.Explanation] = 0x51F8
 	// MemberOf, with Explain, gives the groups of the principal.
 	MemberOf Tag[acl.Groups, Empty] = 0x51FC
 	// WithBlocks, in DescribeAcls, adds all blocks of users to the response, whatever the filter.
@@ -35,10 +35,10 @@ const (
 	// WhyBlocked, in ApiVersions, gets a blocked client the reason before its connection closes.
 	WhyBlocked Tag[Empty, Text] = 0x51D5
 	// Jobs is a tag of DescribeAcls.
-	Jobs = Tag[authors.JobQuery, authors.JobReport](authors.JobsTag)
+	Jobs Tag[authors.JobQuery, authors.JobReport] = 0x51F9
 	// Authors, in CreateTopics or the first resource of IncrementalAlterConfigs, names the authors of the jobs that the
 	// request sets up. Naming another user needs Alter on the cluster.
-	Authors = Tag[[]authors.Job, Empty](authors.JobsTag)
+	Authors Tag[[]authors.Job, Empty] = 0x51F9
 )
 
 type authorsKey struct{}

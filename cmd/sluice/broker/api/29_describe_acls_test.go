@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
-	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -20,7 +19,7 @@ func TestDescribeACLsGroupsByPattern(t *testing.T) {
 	if got := ask[*kmsg.DescribeACLsResponse](c, req, 3).Resources; len(got) != 2 || len(got[0].ACLs) != 2 || len(got[1].ACLs) != 1 {
 		t.Errorf("got %+v", got)
 	}
-	req.UnknownTags.Set(aclwire.ExplainTag, nil)
+	calls.Explain.Ask(&req.UnknownTags)
 	wantCode(t, "explain without a resource", ask[*kmsg.DescribeACLsResponse](c, req, 3).ErrorCode, kerr.InvalidRequest)
 	req.ResourceType = 99
 	wantCode(t, "unknown type", ask[*kmsg.DescribeACLsResponse](c, req, 1).ErrorCode, kerr.InvalidRequest)

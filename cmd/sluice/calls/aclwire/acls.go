@@ -9,10 +9,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// ExplainTag is a tagged field of DescribeAcls. In a request it turns the filter into an operation to be decided,
-// with the caller as the default principal and host. In the response it holds an Explanation as JSON.
-const ExplainTag uint32 = 0x51F8
-
 // StoppedView is the reason of an Explanation if the ACLs allow reading a view, but the view is stopped.
 const StoppedView acl.Reason = "stopped_view"
 

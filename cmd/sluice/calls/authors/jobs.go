@@ -13,9 +13,6 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
-// JobsTag is a tagged field of DescribeAcls. It holds a JobQuery in the request and a JobReport in the response, as JSON.
-const JobsTag uint32 = 0x51F9
-
 // MaxJobQueryBytes bounds an encoded JobQuery. All ACLs of a cluster fit.
 const MaxJobQueryBytes = 2 << 20
 

@@ -20,13 +20,6 @@ func Load(path string) (*File, error) {
 	return l.File()
 }
 
-// Parse reads all YAML documents of a stream. Its errors start with name and the line.
-func Parse(name string, in io.Reader) (*File, error) {
-	var l Loader
-	l.Stream(name, in)
-	return l.File()
-}
-
 // Loader joins several inputs as if they were the documents of one file. They share its limits, and a resource may be declared
 // only once. The zero value is ready.
 type Loader struct {

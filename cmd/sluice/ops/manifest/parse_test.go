@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -143,4 +144,11 @@ func TestSettingsWithoutEffect(t *testing.T) {
 topics: [{name: a, config: {preallocate: false}}, {name: b, config: {preallocate: true}}, {name: c, config: {preallocate: true}}]
 queues: [{name: q, dead_letter_config: {leader.replication.throttled.replicas: "*"}}]
 `, "preallocate has no effect", "leader.replication.throttled.replicas has no effect")
+}
+
+// Parse reads all YAML documents of a stream. Its errors start with name and the line.
+func Parse(name string, in io.Reader) (*File, error) {
+	var l Loader
+	l.Stream(name, in)
+	return l.File()
 }
