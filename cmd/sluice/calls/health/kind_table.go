@@ -148,7 +148,7 @@ var sections = []struct {
 			Cause:  "Jobs with a [malformed time](queues.md#backoff-and-delays) wait, because they cannot become dead letters.",
 			Remedy: "Correct the producer. Enable dead letters with copies, or set `share.delay.malformed=deliver`."},
 		{Name: "queue_saturated", Severity: Error, Readers: Public, Page: "develop/queues",
-			Cause:  "A [limit](queues.md#limits) on waiting records keeps a queue from reading later ones.",
+			Cause:  "A [limit](limits.md#queues) on waiting records keeps a queue from reading later ones.",
 			Remedy: "Finish the waiting records, or raise the memory limit."},
 		{Name: "queue_unreadable", Severity: Error, Readers: Public, Page: "develop/queues",
 			Cause:  "A queue cannot read or decode a batch.",

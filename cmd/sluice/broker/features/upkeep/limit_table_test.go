@@ -65,7 +65,7 @@ var unwatched = map[string][]string{
 	},
 	"it follows the running clients and their backlog, and may be full on purpose": {
 		"record.locks", "^Subscriptions and assignments", "^Queued requests",
-		"^Records in flight", "^Rolled segments", "^Pending requests",
+		"^Records in flight", "^Rolled segments", "^Pending requests", "^Batches with acks=0",
 	},
 	"it paces the balancer, and rejects nothing": {
 		"^(copies|bytes|brokers) that (a broker|it) sends",
