@@ -102,7 +102,7 @@ func (r *rig) warmUp(l *ledger, send func()) {
 
 // startProgram returns the standard input of a language's program.
 func (r *rig) startProgram(l *ledger, language string, arguments []string) io.Writer {
-	log := newLog(r.t)
+	log := cluster.NewLog(r.t)
 	program := exec.Command("apps/start", append([]string{language, r.bootstrap()}, arguments...)...)
 	program.Env = append(os.Environ(), cluster.BinaryVar+"="+cluster.Binary(r.t))
 	program.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
