@@ -29,5 +29,8 @@
 // for each application. For each number N on its standard input, every application sends N to partition N modulo 3. The
 // program prints "NAME sent N", "NAME failed N ERROR" and "NAME read N", and exits at the end of its input.
 //
+// Package compat/rigs/producers runs the same programs with the option keyed. Such an application only writes, in the order of
+// its input and with N modulo 60 as the key. Its client has no setting but the address, so it also chooses the partition.
+//
 // Goroutines: one that writes the numbers, and one that reads the output of each program. The test's cleanup waits for them.
 package drill

@@ -11,6 +11,7 @@ import org.apache.kafka.common.serialization.*;
 
 /** The drill's applications on the Java client. See ../doc.go. */
 public class App {
+  static final int KEYS = 60;
   static final Map<String, Object> TUNED = Map.of(
       "request.timeout.ms", 4000,
       "socket.connection.setup.timeout.ms", 2000,
@@ -105,6 +106,7 @@ public class App {
   }
 
   ProducerRecord<String, String> record(int n) {
+    if (has("keyed")) return new ProducerRecord<>(name, Integer.toString(n % KEYS), Integer.toString(n));
     return new ProducerRecord<>(name, n % 3, null, Integer.toString(n));
   }
 
@@ -117,7 +119,7 @@ public class App {
     for (String argument : List.of(args).subList(1, args.length)) {
       String[] fields = argument.split(",");
       var app = new App(args[0], fields[0]);
-      new Thread(() -> app.consume(fields[1])).start();
+      if (!app.has("keyed")) new Thread(() -> app.consume(fields[1])).start();
       new Thread(() -> app.produce(fields[2])).start();
       apps.add(app);
     }

@@ -3,6 +3,8 @@ const readline = require('readline')
 const { setTimeout: sleep } = require('timers/promises')
 const { Kafka } = require('kafkajs')
 
+const keys = 60
+
 const tuned = {
   client: { requestTimeout: 2000 },
   producer: { metadataMaxAge: 3000 },
@@ -28,8 +30,33 @@ async function startBatches(kafka, topic) {
   }
 }
 
+// Sends all that is due in one call, and waits for it, because concurrent calls have no order.
+async function startKeyed(brokers, topic) {
+  const producer = new Kafka({ brokers }).producer()
+  await producer.connect()
+
+  const due = []
+  let sending = false
+  return async n => {
+    due.push(n)
+    if (sending) return
+
+    sending = true
+    while (due.length > 0) {
+      const numbers = due.splice(0)
+      const messages = numbers.map(value => ({ key: `${value % keys}`, value }))
+      await producer.send({ topic, messages }).then(
+        () => numbers.forEach(value => console.log(`${topic} sent ${value}`)),
+        error => numbers.forEach(value => console.log(`${topic} failed ${value} ${error.message}`)))
+    }
+    sending = false
+  }
+}
+
 // Starts an application, and returns its function that sends a number.
 async function start(brokers, topic, groupId) {
+  if (topic.includes('.keyed')) return startKeyed(brokers, topic)
+
   const settings = topic.includes('.tuned') ? tuned : {}
   const kafka = new Kafka({ brokers, clientId: topic, ...settings.client })
 

@@ -7,6 +7,7 @@ import threading
 import aiokafka
 import confluent_kafka
 
+KEYS = 60
 TUNED_LIBRDKAFKA = {
     "socket.timeout.ms": 4000,
     "socket.connection.setup.timeout.ms": 2000,
@@ -88,12 +89,46 @@ def start_aiokafka(brokers, name, group):
     return lambda n: asyncio.run_coroutine_threadsafe(send(n), loop)
 
 
+def start_keyed_librdkafka(brokers, name):
+    producer = confluent_kafka.Producer({"bootstrap.servers": brokers})
+    forever(lambda: producer.poll(1))
+    return lambda n: producer.produce(name, str(n), str(n % KEYS), on_delivery=lambda error, _: report(name, n, error))
+
+
+def start_keyed_aiokafka(brokers, name):
+    loop = asyncio.new_event_loop()
+    forever(loop.run_forever)
+    due = asyncio.Queue()
+
+    async def connect():
+        connected = aiokafka.AIOKafkaProducer(bootstrap_servers=brokers)
+        await connected.start()
+        return connected
+
+    async def send_in_order():
+        while True:
+            n = await due.get()
+            try:
+                result = await producer.send(name, b"%d" % n, b"%d" % (n % KEYS))
+                result.add_done_callback(lambda done, n=n: report(name, n, done.exception()))
+            except aiokafka.errors.KafkaError as error:
+                report(name, n, error)
+
+    producer = asyncio.run_coroutine_threadsafe(connect(), loop).result()
+    asyncio.run_coroutine_threadsafe(send_in_order(), loop)
+    return lambda n: loop.call_soon_threadsafe(due.put_nowait, n)
+
+
 def main(brokers, *apps):
     senders = []
     for app in apps:
         name, group, _ = app.split(",")
-        start = start_aiokafka if name.startswith("aiokafka") else start_librdkafka
-        senders.append(start(brokers, name, group))
+        if ".keyed" in name:
+            start = start_keyed_aiokafka if name.startswith("aiokafka") else start_keyed_librdkafka
+            senders.append(start(brokers, name))
+        else:
+            start = start_aiokafka if name.startswith("aiokafka") else start_librdkafka
+            senders.append(start(brokers, name, group))
 
     for line in sys.stdin:
         for send in senders:

@@ -34,6 +34,14 @@ func (a app) acksAll() bool { return strings.Contains(a.name, ".") }
 
 func (a app) read(value []byte) { fmt.Printf("%s read %s\n", a.name, value) }
 
+func report(name string, n int, err error) {
+	if err != nil {
+		fmt.Println(name, "failed", n, err)
+	} else {
+		fmt.Println(name, "sent", n)
+	}
+}
+
 // tlsConfig returns nil unless DRILL_TLS is set. SSL_CERT_FILE names the CA.
 func tlsConfig() *tls.Config {
 	if os.Getenv("DRILL_TLS") == "" {
@@ -51,25 +59,27 @@ func check(err error) {
 
 func main() {
 	senders := make(map[string]sender)
+	var queues []chan<- int
 	for _, argument := range os.Args[2:] {
 		fields := strings.Split(argument, ",")
 		a := app{brokers: strings.Split(os.Args[1], ","), name: fields[0], group: fields[1]}
 		client, _, _ := strings.Cut(a.name, ".")
-		senders[a.name] = clients[client](a)
+		if a.has("keyed") {
+			queues = append(queues, startKeyed(a, client))
+		} else {
+			senders[a.name] = clients[client](a)
+		}
 	}
 
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		n, err := strconv.Atoi(lines.Text())
 		check(err)
 
+		for _, due := range queues {
+			due <- n
+		}
 		for name, send := range senders {
-			go func() {
-				if err := send(int32(n%partitions), fmt.Append(nil, n)); err != nil {
-					fmt.Println(name, "failed", n, err)
-				} else {
-					fmt.Println(name, "sent", n)
-				}
-			}()
+			go func() { report(name, n, send(int32(n%partitions), fmt.Append(nil, n))) }()
 		}
 	}
 }
