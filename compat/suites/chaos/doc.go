@@ -15,6 +15,9 @@
 //
 // TestJava runs the applications of the directory java, and checks their history with packages history and transactions.
 //
+// TestDefaultProducers runs seven clients with default settings (package producers) through moves of leadership, graceful
+// restarts, network partitions and kills. `-args -system=kafka` measures Apache Kafka instead, and `-system=COMMIT` a release.
+//
 // TestThree tiers all its topics to a directory, which one fault makes unavailable. It checks the history once the records
 // have left the disks, and again on a new cluster that is restored from that directory.
 //
