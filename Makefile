@@ -211,7 +211,7 @@ lint-new: $(LINT) ## golangci-lint on the files added since the first release
 releases: ## build the latest release, which make upgrade runs, unless it is under ~/.cache/sluice
 	GO="$(GO)" compat/release.sh $(lastword $(RELEASED))
 
-upgrade: build ## rolling upgrade from the latest release and rollback, under load; opens the data of every release
+upgrade: build ## rolling upgrade from the latest release and rollback, under load; opens the data of every release (the clients need a JDK, Maven, Python and npm)
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 30m ./compat/suites/upgrade
 
 upgrade-all: build ## also the tests that build the older releases (needs a JDK and Maven)
@@ -257,7 +257,7 @@ endif
 diff: ## responses compared field by field with those recorded from Apache Kafka 4.4
 	$(GO) test -count=1 ./compat/suites/diff
 
-chaos: build ## three and five brokers through two minutes of faults (as root: network namespaces, full disks)
+chaos: build ## three and five brokers through faults, also under seven default producers (as root: network namespaces, full disks)
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m -v ./compat/suites/chaos
 
 drill: $(if $(SLUICE_BIN),,build) ## how long real clients wait in each failure of a broker, as root, in 20 minutes (DRILL="-systems kafka,sluice -faults kill")

@@ -4,6 +4,7 @@
 //
 // `make upgrade` builds the latest release from git history.
 // It also opens the archives in testdata, which hold the files that each release wrote. `make archives` writes those of a new release.
+// TestDefaultProducersThroughUpgrade installs the clients of package producers, which need a JDK, Maven, Python and npm.
 //
 // The tests that need an older binary have the build tag "upgrade", and `make upgrade-all` runs them.
 // SLUICE_RELEASED_BIN (0.1), SLUICE_RELEASE_02_BIN and so on name prebuilt binaries. Each test stops the processes and
