@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -168,12 +167,11 @@ func (h *namedHosts) replaceHung(copyDisk bool) {
 	endedAt := time.Now()
 	time.Sleep(10 * time.Second)
 
-	// The old process cannot know of its successor when it wakes, and needs no other replica for these two kinds of records.
+	// The old process cannot know of its successor when it wakes, and needs no other replica for a single one.
 	for record, at := range l.missing(t, clientOf(t, pods[0], kgo.ConsumeTopics("replicated", "single"))) {
 		onOldDisk := at.Before(endedAt.Add(time.Second)) && (!copyDisk || !at.Before(wokeAt))
 		single := record[0] == "single" && onOldDisk
-		leaderOnly := strings.HasPrefix(record[1], "one/") && at.Sub(wokeAt).Abs() < 100*time.Millisecond
-		if !single && !leaderOnly {
+		if !single {
 			t.Errorf("record %v is lost; it was acknowledged %v after the old process woke", record, at.Sub(wokeAt))
 		}
 	}

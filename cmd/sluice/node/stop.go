@@ -92,12 +92,13 @@ func (n *Node) leave(ctx context.Context) (unread int) {
 // unread connections. A lost majority is only a warning, because the last broker of a cluster has none.
 func (n *Node) storeBacklog(ctx context.Context, unread int) error {
 	partitions := n.broker.AwaitReplication(ctx)
-	if unread == 0 && partitions == 0 {
+	unforwarded := n.broker.Forwarder.Queues()
+	if unread == 0 && partitions == 0 && unforwarded == 0 {
 		return nil
 	}
 
 	n.o.Logger.Warn("failed to store the backlog of producers with acks=0 or acks=1 before stopping; their records may be lost; set acks=all",
-		"unread_connections", unread, "unreplicated_partitions", partitions)
+		"unread_connections", unread, "unreplicated_partitions", partitions, "unforwarded_partitions", unforwarded)
 	if unread == 0 && ctx.Err() == nil {
 		return nil
 	}

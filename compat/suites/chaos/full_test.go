@@ -96,6 +96,7 @@ func TestUnequalDisksFill(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := unequalDisks(t)
+			s.Sluice("topic alter orders -c sluice.durability=relaxed") // acks=1 then succeeds without a commit.
 			producer := s.Connect(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()),
 				kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.RecordRetries(1))
 			write := func() error {

@@ -33,6 +33,11 @@ func (r *rig) flood() {
 	})
 }
 
+// acknowledgeEarly lets acks=1 respond before the commit, so that a leader can be ahead of its followers.
+func (r *rig) acknowledgeEarly(topic string) {
+	r.Sluice("topic alter " + topic + " -c sluice.durability=relaxed")
+}
+
 // failedWith requires that a stop exits with status 1, and logs a text.
 func (r *rig) failedWith(broker int, text string) {
 	r.T.Helper()
@@ -46,6 +51,7 @@ func (r *rig) failedWith(broker int, text string) {
 func TestStopWaitsForSlowFollowers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := startLedByFirst(t)
+		r.acknowledgeEarly("bulk")
 		for _, b := range r.Brokers[1:] {
 			bubble.SlowSyncs(b, "bulk", 3*time.Second)
 		}
@@ -67,6 +73,7 @@ func TestStopWaitsForSlowFollowers(t *testing.T) {
 func TestStopFailsWithUnreplicatedRecords(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := startLedByFirst(t)
+		r.acknowledgeEarly("bulk")
 		bubble.SetLinks(20 << 10)
 
 		r.Must(overload.Load{Clients: 1, Acks: 1, BatchBytes: 512 << 10, RecordBytes: 400 << 10, Bytes: 400 << 10}.
@@ -79,6 +86,7 @@ func TestStopDoesNotWaitForALostReplica(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := startEmpty(t, 3)
 		r.Sluice("topic create bulk -p 1 -r 2 -c min.insync.replicas=2")
+		r.acknowledgeEarly("bulk")
 		r.Sluice("partition move bulk/0 --to 1,2 --wait")
 		r.Sluice("partition leader bulk/0 1")
 		r.Healthy()
@@ -122,7 +130,7 @@ func TestStopHandsOverBeforeItReadsABacklog(t *testing.T) {
 		stopped := make(chan struct{})
 		go func() {
 			defer close(stopped)
-			r.failedWith(1, `"unread_connections":1,"unreplicated_partitions":0`)
+			r.failedWith(1, `"unread_connections":1,"unreplicated_partitions":0,"unforwarded_partitions":1`)
 		}()
 
 		time.Sleep(6 * time.Second)
@@ -151,7 +159,11 @@ func TestSlowClientDoesNotFailAStop(t *testing.T) {
 				if took := time.Since(began); took > 5*time.Second {
 					t.Errorf("the stop took %v", took)
 				}
-				r.Logs(leader, "acks=0")
+				if brokers == 1 {
+					r.Logs(leader, "acks=0")
+				} else if strings.Contains(r.Brokers[leader-1].Output(), "batch dropped") {
+					t.Error("the broker has dropped a batch that it could forward")
+				}
 			})
 		})
 	}
@@ -179,8 +191,8 @@ func TestSlowReplicaThatWritesNeedStaysInSync(t *testing.T) {
 	})
 }
 
-// TestStopReadsPastABatchThatItCannotStore has the first batch of another topic in the middle of a backlog.
-func TestStopReadsPastABatchThatItCannotStore(t *testing.T) {
+// TestStopForwardsABatchOfItsBacklog has the first batch of another topic, whose leader has moved, in the middle of a backlog.
+func TestStopForwardsABatchOfItsBacklog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const records = 40
 		r := startLedByFirst(t)
@@ -202,7 +214,8 @@ func TestStopReadsPastABatchThatItCannotStore(t *testing.T) {
 			r.Must(producer.ProduceSync(t.Context(), record).FirstErr())
 		}
 
-		r.failedWith(1, `"unread_connections":1`)
+		r.Stop(1)
 		r.awaitStored("bulk", records)
+		r.awaitStored("orders", 1)
 	})
 }

@@ -51,6 +51,7 @@ func TestSwitch(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const rate = diskRate / 8
 		r := startLedByFirst(t)
+		r.acknowledgeEarly("bulk") // Otherwise the writer's five requests would bound its backlog.
 		for _, b := range r.Brokers {
 			bubble.LimitDisk(b, "bulk", rate)
 		}

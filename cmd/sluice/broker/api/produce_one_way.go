@@ -30,12 +30,12 @@ func (op *produceOp) droppedByShutdown() bool {
 }
 
 // AwaitReplication waits until the records that no response has waited for are committed or forwarded. It returns how many
-// partitions still have such records when ctx ends, or when none of them is led here or can elect a successor.
+// partitions still have uncommitted ones when ctx ends, or when none of them is led here or can elect a successor.
 func (b *Broker) AwaitReplication(ctx context.Context) int {
 	for {
 		closed, open, leaderless := b.Engine.Unreplicated()
-		led := closed + open + b.Forwarder.Queues()
-		if led == 0 || task.Sleep(ctx, b.Clock, lastRetryPause) != nil {
+		led := closed + open
+		if led+b.Forwarder.Queues() == 0 || task.Sleep(ctx, b.Clock, lastRetryPause) != nil {
 			return led + leaderless
 		}
 	}
