@@ -147,13 +147,13 @@ tidy: ## go.mod and go.sum hold what is imported, no more
 
 # The race detector makes a test that copies much data ten times slower. So it omits the slowest packages that have only
 # one goroutine, and the sweeps. kafkaproto/batch runs once, with its invariants.
-SEQUENTIAL_PACKAGES := /(kraft|ops/manual|controller/(config|meta|placement)|kafkaproto/feature|log/(keyindex|producer|schema/.*)|replica/group|share/internal/window)$$
+SEQUENTIAL_PACKAGES := /(kraft|ops/manual|controller/(config|meta|placement)|kafkaproto/feature|log/(keyindex|producer)|replica/group|share/internal/window)$$
 RACE_SKIPPED := compat/sweeps.txt
 RACE_OMITTED := /compat/|/kafkaproto/batch$$|$(SEQUENTIAL_PACKAGES)
 # CORE=1 keeps the libraries and the broker's request path. It omits the front ends, the features and their clusters,
 # the balancer, whose tests step a manual clock, and the largest tests.
 ifdef CORE
-RACE_OMITTED := $(RACE_OMITTED)|/cmd/sluice/(cli|web|ops|broker/features)(/|$$)|/controller/balancer$$
+RACE_OMITTED := $(RACE_OMITTED)|/cmd/sluice/(cli|web|ops|broker/features)(/|$$)|/controller/balancer$$|/log/schema/
 RACE_SKIPPED += compat/large.txt
 RACE_SAMPLE_PACKAGES :=
 endif
@@ -174,7 +174,7 @@ race: ## the tests under the race detector (needs a C compiler; CORE=1 omits fro
 
 race-libraries: RACE_SKIPPED += compat/large.txt
 race-libraries: ## the part of make race that CI runs: log and replica, without their largest tests
-	@$(RACE_TEST) -short -skip '^($(RACE_SKIP))$$' $(shell $(GO) list ./log/... ./replica/... | grep -vE '$(RACE_OMITTED)')
+	@$(RACE_TEST) -short -skip '^($(RACE_SKIP))$$' $(shell $(GO) list ./log/... ./replica/... | grep -vE '$(RACE_OMITTED)|/log/schema/')
 
 race-build: ## only compile what make race needs
 	@$(GO) list -export -deps -test -tags $(TAG) -race $(RACE_PACKAGES) $(RACE_SAMPLE_PACKAGES) >/dev/null
