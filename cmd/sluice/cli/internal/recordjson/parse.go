@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,7 +32,7 @@ func Parse(line []byte) (Line, error) {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return Line{}, errIncomplete
 	case errors.Is(err, jsontext.ErrDuplicateName):
-		return Line{}, fmt.Errorf("field %.60q appears twice", syntax.JSONPointer.LastToken())
+		return Line{}, fmt.Errorf("field %.60q appears twice", strings.TrimPrefix(string(syntax.JSONPointer), "/"))
 	case malformed && jsontext.Value(line).IsValid(jsontext.AllowInvalidUTF8(true)):
 		return Line{}, errors.New("the text is not valid UTF-8; other bytes need base64")
 	case malformed:

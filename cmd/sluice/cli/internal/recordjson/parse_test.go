@@ -74,6 +74,7 @@ var badLines = map[string]string{
 	`{"value":"v","headers":{"a":"b"}}`:       "expected a JSON array",
 	`{"value":"v","headers":[{"value":"b"}]}`: "header 1: it needs a string",
 	`{"value":"v","headers":[{"key":"a"}]}`:   `header 1: field "value" is missing`,
+	`{"headers":[{"key":"a","key":"b"}]}`:     `field "headers/0/key" appears twice`,
 	`{"value":"v",}`:                          "invalid JSON at byte 13",
 	`{"value":"v","key_decoded":1}`:           "expected true or false",
 	`{"value":"\ud83d"}`:                      "not valid UTF-8",
