@@ -25,7 +25,7 @@ func (b *benchRun) warn(e *env, r load.Result) {
 	}
 
 	if r.Missing > 0 {
-		e.warn("the consumer missed %s, and read later ones; a failover can lose records without --acks all, "+
+		e.warn("the consumer missed %s, and read later ones; a failover can lose records that do not wait for the commit, as with --acks 0, "+
 			"and retention can delete them", count(r.Missing, "record"))
 	}
 	if r.Repeated > 0 {

@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,8 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/forward"
 	"github.com/sluicelog/sluice/compat/rigs/bubble"
 	"github.com/sluicelog/sluice/compat/rigs/site"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
@@ -261,5 +265,49 @@ func TestBrokerThatNeverLedForwardsNothing(t *testing.T) {
 		}
 		s.Await(`(?s)(NOT_LEADER_FOR_PARTITION.*){3}`, "cluster clients batch_dropped -o json")
 		s.Expect(0, "^$", "consume -e fresh")
+	})
+}
+
+func TestNoBatchIsForwardedToTheRegistrysTopic(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := &rig{site.StartWithRegistry(t, 3)}
+		s.Sluice("schema register orders-value - --type json", `{"type":"string"}`)
+		s.Await("orders-value", `consume -e -f %k\n `+meta.SchemasTopic)
+		s.Sluice("partition leader " + meta.SchemasTopic + "/0 1")
+		s.Sluice("partition leader " + meta.SchemasTopic + "/0 2")
+
+		s.sendWithoutAcks(1, meta.SchemasTopic, "forged")
+		s.Await("Topic:"+meta.SchemasTopic, "cluster clients batch_dropped")
+		if stored := s.Sluice("consume -e " + meta.SchemasTopic); strings.Contains(stored, "forged") {
+			t.Errorf("the topic has %s", stored)
+		}
+	})
+}
+
+// disconnects counts the connections that a client has lost.
+type disconnects struct{ atomic.Int32 }
+
+func (d *disconnects) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) { d.Add(1) }
+
+// A client that looks for the leader when its connection closes must not wait for the first dropped batch.
+func TestCutOffBrokerClosesAConnectionWithoutAcksOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 3)
+		s.placeEvents()
+		var closed disconnects
+		client := s.writerWith(kgo.NoAck(), "events", kgo.WithHooks(&closed))
+		send := func(length time.Duration) {
+			for began := time.Now(); time.Since(began) < length; time.Sleep(20 * time.Millisecond) {
+				s.Must(client.ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr())
+			}
+		}
+		send(time.Second)
+
+		before := closed.Load()
+		bubble.Cut(s.Brokers[0], s.Brokers...)
+		send(forward.Patience)
+		if n := closed.Load() - before; n != 1 {
+			t.Errorf("the broker has closed %d connections, want 1", n)
+		}
 	})
 }

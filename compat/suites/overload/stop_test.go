@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/forward"
 	"github.com/sluicelog/sluice/compat/rigs/bubble"
 	"github.com/sluicelog/sluice/compat/rigs/overload"
 	"github.com/sluicelog/sluice/compat/rigs/site"
@@ -217,5 +218,32 @@ func TestStopForwardsABatchOfItsBacklog(t *testing.T) {
 		r.Stop(1)
 		r.awaitStored("bulk", records)
 		r.awaitStored("orders", 1)
+	})
+}
+
+// The only replica of orders has moved to a broker that is down. Its batch is dropped while the stop reads the backlog.
+func TestStopReadsPastABatchThatItCannotForward(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const records = 40
+		r := startLedByFirst(t)
+		r.Sluice("topic create orders -p 1 -r 1")
+		r.Sluice("partition move orders/0 --to 1 --wait")
+		producer := r.withoutAcks("bulk")
+		r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{}).FirstErr())
+		r.Sluice("partition move orders/0 --to 3 --wait")
+		r.Brokers[2].Kill()
+		for _, b := range r.Brokers[:2] {
+			bubble.LimitDisk(b, "bulk", 1<<20)
+		}
+
+		r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+		time.Sleep(forward.Patience - time.Second)
+		for range records {
+			r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, 100_000)}).FirstErr())
+		}
+
+		r.failedWith(1, `"unread_connections":1`)
+		r.Start(1, 3)
+		r.awaitStored("bulk", records+1)
 	})
 }

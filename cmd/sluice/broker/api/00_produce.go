@@ -86,7 +86,12 @@ func (b *Broker) produce(r *Request) {
 				op.refuse(rp, topic, err, nil)
 				continue
 			}
-			turn.end(op.appendTo(rp, topic, records, now, req.TransactionID != nil))
+			end, forwarded := op.appendTo(rp, topic, records, now, req.TransactionID != nil)
+			turn.end(end)
+			if forwarded != nil { // The turn has ended first, because the forwarded batches may need one here.
+				b.Engine.Push()
+				r.block(forwarded)
+			}
 		}
 	}
 	op.finishAppend(timeoutMs)
@@ -125,32 +130,31 @@ type written struct {
 
 // appendTo checks and appends one partition's batch; the answer's part is filled in at once, by the commit, or
 // when the partition has a leader. It returns the offset after the batch, or 0 if it has appended nothing.
+// forwarded is the result of forward, or nil.
 func (op *produceOp) appendTo(
 	rp *kmsg.ProduceResponseTopicPartition, t *Topic, records []byte, now int64, inTxn bool,
-) kafkaproto.Offset {
+) (end kafkaproto.Offset, forwarded <-chan struct{}) {
 	id := t.PartitionID(rp.Partition)
 	if op.followsForwarded(id) && op.mayForward(t, id, records, inTxn) {
-		op.forward(rp, t, records, now)
-		return 0
+		return 0, op.forward(rp, t, records, now)
 	}
 	if op.joinsLine(id) {
 		op.await(rp, t, records, now, inTxn, false)
-		return 0
+		return 0, nil
 	}
 	w := op.write(t, rp.Partition, records, now, inTxn)
 	if errors.Is(w.err, kerr.NotLeaderForPartition) && op.mayForward(t, id, records, inTxn) { // A transfer is under way.
-		op.forward(rp, t, records, now)
-		return 0
+		return 0, op.forward(rp, t, records, now)
 	}
 	if op.acks != 0 && errors.Is(w.err, kerr.NotLeaderForPartition) && op.b.electing(id) {
 		op.await(rp, t, records, now, inTxn, op.b.leads(id))
-		return 0
+		return 0, nil
 	}
 	op.settle(rp, t, w)
 	if w.grown > 0 {
 		op.r.Info().writer.Owe(w.grown)
 	}
-	return w.end()
+	return w.end(), nil
 }
 
 // write appends one batch. Its sync waits for Engine.Push, so that a request needs one for all its partitions.

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/forward"
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -31,37 +32,49 @@ func (op *produceOp) followsForwarded(id kafkaproto.PartitionID) bool {
 // mayForward reports whether a batch with acks=0 may go to the partition's leader through this broker. A batch with a
 // producer id may not, because the limits on producers need its sender.
 func (op *produceOp) mayForward(t *Topic, id kafkaproto.PartitionID, records []byte, inTxn bool) bool {
-	if op.acks != 0 || inTxn || t.Internal || t.readOnly() != nil || len(records) < batch.HeaderSize {
+	if op.acks != 0 || inTxn || !t.takesAnyProducer() || len(records) < batch.HeaderSize {
 		return false
 	}
 	return !batch.Batch(records).HasProducer() && op.b.Forwarder.Accepts(id) && op.b.Controller.Image().FeatureLevel() >= feature.Level14
 }
 
-// forward validates a batch as a direct append would, and queues it for the leader. A batch that is lost later closes its
-// connection, as one that is rejected at once does.
-func (op *produceOp) forward(rp *kmsg.ProduceResponseTopicPartition, t *Topic, records []byte, now int64) {
+// takesAnyProducer is false for each topic that produceOp.admissible restricts. Neither end forwards its batches.
+func (t *Topic) takesAnyProducer() bool {
+	return !t.Internal && t.Name != meta.SchemasTopic && t.readOnly() == nil
+}
+
+// forward validates a batch as a direct append would, and queues it for the leader. The reader must wait for left, unless
+// that is nil. A batch that is lost later closes its connection, as one that is rejected at once does.
+func (op *produceOp) forward(rp *kmsg.ProduceResponseTopicPartition, t *Topic, records []byte, now int64) (left <-chan struct{}) {
 	admitted, perRecord, err := op.admit(t, rp.Partition, records, op.checkFor(t, now, false))
 	if err == nil {
 		err = checkStrictOrder(t, admitted.Batch)
 	}
 	if err != nil {
 		op.refuse(rp, t, err, perRecord)
-		return
+		return nil
 	}
 
 	b, conn := op.b, op.r.Conn
 	subject := op.r.subject(samples.BatchDropped, "", acl.Topic(t.Name))
 	subject.ClientID = strings.Clone(subject.ClientID) // It outlives the frame.
-	left := b.Forwarder.Add(t.PartitionID(rp.Partition), admitted.Batch, func(cause error) {
+	disconnect := func() {
+		if !conn.DropFromBacklog() { // A shutdown still reads the connection's other batches, and then fails.
+			conn.StopReading()
+		}
+	}
+	left = b.Forwarder.Add(t.PartitionID(rp.Partition), admitted.Batch, func(cause error) {
 		subject.Code = kerr.TypedErrorForCode(kafkaproto.Code(cause)).Message
 		b.Stats.produceFailed(t)
 		b.decide(subject, droppedReason, droppedRemedy)
-		conn.StopReading()
+		disconnect()
 	})
-	if left != nil {
-		b.Engine.Push()
-		op.r.block(left)
+
+	// Java and librdkafka look for the leader when their connection closes. A client that returns here does not.
+	if b.isolated() && !op.r.Info().activity.referral.state.OpenedIsolated {
+		disconnect()
 	}
+	return left
 }
 
 // forwardedWait bounds the waits of one round for admission. It is below the timeout of the sender's call.
@@ -83,8 +96,8 @@ func (b *Broker) OpenForwarded(id kafkaproto.PartitionID) (forward.Log, error) {
 	if err != nil {
 		return nil, kerr.NotLeaderForPartition
 	}
-	if err := t.readOnly(); err != nil {
-		return nil, err
+	if !t.takesAnyProducer() {
+		return nil, kerr.InvalidTopicException
 	}
 	p, err := t.led(id.Partition)
 	if err != nil {

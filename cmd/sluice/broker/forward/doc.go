@@ -1,5 +1,5 @@
 // Package forward passes batches with acks=0 from a partition's former leader to its present one. Such a producer gets
-// no error, so it keeps writing to the former leader until it next refreshes its metadata, which can take ten minutes.
+// no error, so it keeps writing to the former leader for minutes, or until its connection breaks.
 //
 //	former leader                                   leader
 //	Add ──► a queue for each      ── methodOffer ──► opens a stream

@@ -71,7 +71,7 @@ func (s *Service) Close() {
 	}
 }
 
-// Accepts reports whether this broker has led the partition within the Window.
+// Accepts reports whether this broker has led the partition, or taken a batch for it, within the Window.
 func (s *Service) Accepts(id kafkaproto.PartitionID) bool {
 	return s != nil && s.o.Tenures.recent(id, s.o.Clock.Steady())
 }
@@ -107,6 +107,7 @@ func (s *Service) Counts() (passed, dropped int64) {
 // no further batch until left is closed. left is nil while the queues have room.
 func (s *Service) Add(id kafkaproto.PartitionID, records batch.Batch, dropped func(error)) (left <-chan struct{}) {
 	q := queued{records: slices.Clone(records), addedAt: s.o.Clock.Steady(), dropped: dropped}
+	s.o.Tenures.Assume(id, q.addedAt)
 
 	s.mu.Lock()
 	s.bytes += q.size()

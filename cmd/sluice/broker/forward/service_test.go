@@ -296,6 +296,22 @@ func TestCloseDropsWhatIsLeft(t *testing.T) {
 	})
 }
 
+func TestEachBatchRenewsTheWindow(t *testing.T) {
+	bubbleTest(t, func(r *rig) {
+		for n := range int64(3) {
+			r.add(n, 10)
+			synctest.Sleep(Window - time.Second)
+			if !r.Accepts(partition) {
+				r.t.Fatalf("the window has ended within %v of batch %d", Window, n)
+			}
+		}
+		synctest.Sleep(time.Second)
+		if r.Accepts(partition) {
+			r.t.Error("the window has not ended")
+		}
+	})
+}
+
 func TestOnlyARecentLeaderAccepts(t *testing.T) {
 	const ended = time.Hour
 	for name, c := range map[string]struct {

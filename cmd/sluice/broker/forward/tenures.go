@@ -9,6 +9,7 @@ import (
 )
 
 // Window is how long a former leader passes batches on. At their defaults, clients refresh their metadata within it.
+// Each batch renews it, because sarama stays with a broker until it gets an error.
 const Window = 15 * time.Minute
 
 // never is a time that has not come, such as the end of a present tenure.
@@ -36,11 +37,13 @@ func (t *Tenures) Note(id kafkaproto.PartitionID, leads bool, now time.Duration)
 }
 
 // Assume counts a partition as led until now, unless it is known to be led. A broker that starts does not know which of
-// its replicas it led before.
+// its replicas it led before, and one that forwards still has a producer.
 func (t *Tenures) Assume(id kafkaproto.PartitionID, now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.ended[id] = max(t.ended[id], now)
+	if t.ended[id] != never {
+		t.ended[id] = now
+	}
 }
 
 // Forget removes the partitions of a deleted topic.
