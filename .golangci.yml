@@ -91,6 +91,9 @@ linters:
         linters: [forbidigo, errcheck, exhaustive]
       - path: ^(kafkaproto/(clock|server|isolate|network/memnet)|cmd|compat)/
         linters: [forbidigo]
+      # S2 is part of stored and sent formats, and the releases before cannot read its successor, MinLZ.
+      - text: 'SA1019: github\.com/klauspost/compress/s2\.'
+        linters: [staticcheck]
 
 formatters:
   enable:
