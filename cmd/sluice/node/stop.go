@@ -89,17 +89,20 @@ func (n *Node) leave(ctx context.Context) (unread int) {
 }
 
 // storeBacklog waits for the replicas once no client writes any more, and fails if time has run out for them or for the
-// unread connections. A lost majority is only a warning, because the last broker of a cluster has none.
-func (n *Node) storeBacklog(ctx context.Context, unread int) error {
+// unread connections, or if the forwarder's count of dropped batches has passed droppedBefore. A lost majority is only a
+// warning, because the last broker of a cluster has none.
+func (n *Node) storeBacklog(ctx context.Context, unread int, droppedBefore int64) error {
 	partitions := n.broker.AwaitReplication(ctx)
 	unforwarded := n.broker.Forwarder.Queues()
-	if unread == 0 && partitions == 0 && unforwarded == 0 {
+	_, dropped := n.broker.Forwarder.Counts()
+	dropped -= droppedBefore
+	if unread == 0 && partitions == 0 && unforwarded == 0 && dropped == 0 {
 		return nil
 	}
 
 	n.o.Logger.Warn("failed to store the backlog of producers with acks=0 or acks=1 before stopping; their records may be lost; set acks=all",
-		"unread_connections", unread, "unreplicated_partitions", partitions, "unforwarded_partitions", unforwarded)
-	if unread == 0 && ctx.Err() == nil {
+		"unread_connections", unread, "unreplicated_partitions", partitions, "unforwarded_partitions", unforwarded, "dropped_batches", dropped)
+	if unread == 0 && ctx.Err() == nil && (dropped == 0 || n.broker.Cluster.Isolated()) {
 		return nil
 	}
 	return errors.New("failed to store the backlog of producers with acks=0 or acks=1")
@@ -117,7 +120,9 @@ func (n *Node) shutdown(ctx context.Context) error {
 	clients, cancel := forClients(ctx)
 	defer cancel()
 	var unread int
+	var droppedBefore int64
 	if n.serving {
+		_, droppedBefore = n.broker.Forwarder.Counts()
 		unread = n.leave(clients)
 	}
 	if n.cluster != nil {
@@ -139,7 +144,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("stop serving: %w", err))
 		}
 		step("the replicas")
-		errs = append(errs, n.storeBacklog(clients, unread))
+		errs = append(errs, n.storeBacklog(clients, unread, droppedBefore))
 	}
 	if n.parts != nil {
 		errs = append(errs, n.parts.Close())

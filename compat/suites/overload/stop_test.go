@@ -221,17 +221,44 @@ func TestStopForwardsABatchOfItsBacklog(t *testing.T) {
 	})
 }
 
-// The only replica of orders has moved to a broker that is down. Its batch is dropped while the stop reads the backlog.
+// startWithoutALeaderOfOrders returns a producer with acks=0 that still writes to broker 1. The only replica of orders has
+// moved from there to a broker that is down.
+func startWithoutALeaderOfOrders(t *testing.T) (*rig, *kgo.Client) {
+	r := startLedByFirst(t)
+	r.Sluice("topic create orders -p 1 -r 1")
+	r.Sluice("partition move orders/0 --to 1 --wait")
+	producer := r.withoutAcks("bulk")
+	r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{}).FirstErr())
+	r.Sluice("partition move orders/0 --to 3 --wait")
+	r.Brokers[2].Kill()
+	return r, producer
+}
+
+func TestStopFailsForABatchThatItDropsAfterReadingTheBacklog(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, producer := startWithoutALeaderOfOrders(t)
+		r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+		time.Sleep(100 * time.Millisecond)
+
+		r.failedWith(1, `"dropped_batches":1`)
+	})
+}
+
+func TestStopSucceedsAfterAnEarlierDrop(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, producer := startWithoutALeaderOfOrders(t)
+		r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+		time.Sleep(2 * forward.Patience)
+
+		r.Must(r.Brokers[0].Stop())
+	})
+}
+
+// The batch for orders is dropped while the stop reads the backlog.
 func TestStopReadsPastABatchThatItCannotForward(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const records = 40
-		r := startLedByFirst(t)
-		r.Sluice("topic create orders -p 1 -r 1")
-		r.Sluice("partition move orders/0 --to 1 --wait")
-		producer := r.withoutAcks("bulk")
-		r.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{}).FirstErr())
-		r.Sluice("partition move orders/0 --to 3 --wait")
-		r.Brokers[2].Kill()
+		r, producer := startWithoutALeaderOfOrders(t)
 		for _, b := range r.Brokers[:2] {
 			bubble.LimitDisk(b, "bulk", 1<<20)
 		}

@@ -91,6 +91,8 @@ func (b *Broker) produce(r *Request) {
 			if forwarded != nil { // The turn has ended first, because the forwarded batches may need one here.
 				b.Engine.Push()
 				r.block(forwarded)
+				now = b.nowMs()
+				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13, 0)
 			}
 		}
 	}

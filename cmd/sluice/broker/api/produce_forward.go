@@ -71,7 +71,7 @@ func (op *produceOp) forward(rp *kmsg.ProduceResponseTopicPartition, t *Topic, r
 	})
 
 	// Java and librdkafka look for the leader when their connection closes. A client that returns here does not.
-	if b.isolated() && !op.r.Info().activity.referral.state.OpenedIsolated {
+	if !op.r.Info().activity.referral.state.OpenedIsolated && b.cutOffFrom(t.PartitionID(rp.Partition)) {
 		disconnect()
 	}
 	return left

@@ -16,7 +16,7 @@
 //	    did has reported that it was not appended.
 //	F3  A partition's batches are appended in the order of Add. While its queue has any, later batches join it, also
 //	    if this broker leads again.
-//	F4  The queues hold memory.ForwardBytes, plus one batch for each connection, whose reader then waits.
+//	F4  The queues hold memory.ForwardBytes, plus one request for each connection, whose reader then waits.
 //	F5  A leader gets one round at a time, so any number of partitions takes one of the calls and streams that it allows.
 //
 // Goroutines: one task for each partition with a queue, and one for each leader with a round.
