@@ -127,6 +127,7 @@ func translate(in Input) (Result, error) {
 		r.checkImageDefaults(result.Static)
 		r.checkUnreadFiles()
 		r.checkAccess(result.Static)
+		r.checkRetention(result.Static)
 		r.suggestRemote(result.Static)
 	}
 	tolerated, rejected := in.judge(r.unlessUsed, result.Dir)

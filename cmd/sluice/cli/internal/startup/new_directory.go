@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -57,6 +59,25 @@ func (r *reading) checkAccess(s *config.Static) {
 			r.rejectNewf(name, "%s has a placeholder that would itself be the secret: write the value, or declare its provider in %s",
 				r.asWritten(name), r.spell("config.providers", name))
 		}
+	}
+}
+
+// checkRetention rejects an unknown key that seems to decide which records are kept.
+func (r *reading) checkRetention(s *config.Static) {
+	meant := s.MisspeltRetentions()
+	for _, name := range slices.Sorted(maps.Keys(meant)) {
+		if r.isExplained(name) {
+			continue
+		}
+
+		r.explain(name)
+		unit := ""
+		if strings.HasSuffix(meant[name], ".ms") { // The same number in the new key could mean far less.
+			unit = " in milliseconds"
+		}
+		text := fmt.Sprintf("%s is not read, so the default would decide which records are deleted: set %s%s instead, or remove it",
+			r.asWritten(name), r.spell(meant[name], name), unit)
+		r.unlessUsed = append(r.unlessUsed, config.Warning{Key: name, Text: text, Ignored: true}) // as the warning that it replaces
 	}
 }
 

@@ -39,6 +39,9 @@ func (r *reading) refine(warnings []config.Warning) []config.Warning {
 		} else if strings.Contains(w.Text, " is overridden by ") {
 			w.Text = r.nameVariables(w)
 		} else if rest, ok := strings.CutPrefix(w.Text, layer+": "+w.Key+" "); ok {
+			if w.Ignored && r.isExplained(w.Key) {
+				continue
+			}
 			w.Text = layer + ": " + r.asWritten(w.Key) + " " + rest
 		}
 		refined = append(refined, w)
