@@ -48,7 +48,7 @@ func TestOnlyBrokersAndSuperUsersBecomePeers(t *testing.T) {
 		id := testcert.NewCA(t).Issue(t, "https")
 		as := func(user string) string {
 			return saslPeer(id, "listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT\n"+
-				"super.users=User:broker;User:third\nlistener.name.client.plain.sasl.jaas.config="+plainJAAS+
+				"authorizer.class.name=\nsuper.users=User:broker;User:third\nlistener.name.client.plain.sasl.jaas.config="+plainJAAS+
 				fmt.Sprintf(`username=%s password="%[1]s-pass" user_broker="broker-pass" user_third="third-pass" user_app="app-pass";`, user))
 		}
 		nodes := tlsNodes(t, 3, as("broker"), as("broker"), as("third"), as("app"))
@@ -107,7 +107,7 @@ func TestEachNodeHasItsOwnLogin(t *testing.T) {
 			return cluster.New(t, cluster.Options{Address: address, SharedPort: true, ReadyWithin: site.Patience, Overrides: append(settings,
 				fmt.Sprint("node.id=", id), "controller.listener.names=CONTROLLER", "controller.quorum.voters=9@"+voter, "sluice.http.listeners=",
 				"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
-				"sasl.mechanism.controller.protocol=PLAIN", "super.users=User:quorum;User:one;User:two")})
+				"sasl.mechanism.controller.protocol=PLAIN", "super.users=User:quorum;User:one;User:two", emptyAuthorizer)})
 		}
 		nodes := []*cluster.Broker{node(9, voter, "process.roles=controller", "listeners=CONTROLLER://"+voter,
 			"listener.name.controller.plain.sasl.jaas.config="+login("quorum")+` user_quorum="quorum-pass"`+users)}

@@ -53,6 +53,13 @@ func (r *reading) checkAccess(s *config.Static) {
 			r.asWritten(everyone), r.spell(config.AuthorizerKey, everyone), config.StandardAuthorizer)
 	}
 
+	const superUsers = "super.users"
+	if len(s.Authorization().SuperUsers) > 0 && s.LacksAuthorizerChoice() {
+		r.rejectNewf(superUsers, "%s restricts no client without an authorizer: set %s=%s to enforce ACLs, "+
+			"or %[2]s= with an empty value to allow every client everything",
+			r.asWritten(superUsers), r.spell(config.AuthorizerKey, superUsers), config.StandardAuthorizer)
+	}
+
 	for _, name := range s.Names() {
 		key, known := config.BrokerKey(name)
 		if value, _, _ := s.Lookup(name); known && !key.Inert && key.Sensitive() && usualProvider.MatchString(value) {

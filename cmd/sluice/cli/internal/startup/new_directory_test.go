@@ -24,6 +24,7 @@ func TestOnlyExistingDataStartsWithoutWhatItAsksFor(t *testing.T) {
 		{container: container{env: "KAFKA_PROCESS_ROLES=broker"}, remedy: "KAFKA_SLUICE_SEEDS=", inDevelopment: true},
 		{container: container{env: "KAFKA_ZOOKEEPER_CONNECT=z:2181 KAFKA_BROKER_ID=2"}, remedy: "KAFKA_SLUICE_SEEDS="},
 		{container: container{env: "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=false"}, remedy: "KAFKA_AUTHORIZER_CLASS_NAME="},
+		{container: container{env: "KAFKA_SUPER_USERS=User:admin"}, remedy: "KAFKA_AUTHORIZER_CLASS_NAME=org.apache"},
 		{own: map[string]string{"listener.name.a.plain.sasl.jaas.config": `a required user_a="${env:A}";`}, remedy: "KAFKA_CONFIG_PROVIDERS"},
 		{container: container{env: "KAFKA_LOG_RETENTION_DAYS=365"}, remedy: "KAFKA_LOG_RETENTION_MS in milliseconds"},
 		{container: container{env: "KAFKA_CFG_LOG_RETENSION_HOURS=-1"}, remedy: "KAFKA_LOG_RETENTION_HOURS"},
@@ -42,6 +43,22 @@ func TestOnlyExistingDataStartsWithoutWhatItAsksFor(t *testing.T) {
 			if said := fmt.Sprint(got.Warnings, err); (err == nil) != starts || !strings.Contains(said, c.remedy) {
 				t.Errorf("%+v, %v: %s", variant, c.own, said)
 			}
+		}
+	}
+}
+
+func TestSuperUsersStartWithAChoiceOfAuthorizer(t *testing.T) {
+	for _, env := range []string{
+		"KAFKA_SUPER_USERS=",
+		"KAFKA_SUPER_USERS=User:admin KAFKA_AUTHORIZER_CLASS_NAME=",
+		"KAFKA_CFG_SUPER_USERS=User:admin KAFKA_AUTHORIZER_CLASS_NAME=",
+		"KAFKA_CFG_SUPER_USERS=User:admin KAFKA_CFG_AUTHORIZER_CLASS_NAME=",
+		"KAFKA_SUPER_USERS=User:admin KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	} {
+		c := container{env: env}
+		c.create(t)
+		if _, err := c.load(nil); err != nil {
+			t.Errorf("%s: %v", env, err)
 		}
 	}
 }
