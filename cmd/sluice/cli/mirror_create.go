@@ -92,7 +92,7 @@ func (e *env) checkSourceSecrets(c *client, source *mirrors.Source) error {
 		return nil
 	}
 	props, err := e.clientProperties()
-	if err != nil || props.get("security.protocol", "") != "" {
+	if err != nil || props.namesProtocol {
 		return err
 	}
 
@@ -104,8 +104,8 @@ func (e *env) checkSourceSecrets(c *client, source *mirrors.Source) error {
 		}
 
 		if err == nil && slices.ContainsFunc(addrs, func(addr string) bool { return !config.Local(addr) }) {
-			return usagef("the connection to this cluster does not use TLS, so the credentials in --source-config are not sent; " +
-				"use a TLS listener, or to send them in clear text, add: -X security.protocol=PLAINTEXT")
+			return usagef("the connection to this cluster does not use TLS, so the credentials in --source-config are not sent; "+
+				"use a TLS listener, or to send them in clear text, add: -X security.protocol=%s", props.protocol())
 		}
 		return err
 	})

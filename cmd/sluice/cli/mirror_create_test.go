@@ -25,5 +25,13 @@ func TestSourceCredentialsNeedTLSOrAChoice(t *testing.T) {
 		remote := start(t, "advertised.listeners=PLAINTEXT://192.0.2.7:9092")
 		remote.expectExit(exitUsage, "-X security.protocol=PLAINTEXT", "", create)
 		remote.expectExit(0, "mirror old", "", create+" -X security.protocol=PLAINTEXT")
+
+		const login = " -X user=admin -X pass=secret -X sasl.mechanism=SCRAM-SHA-512"
+		secured := startWithSASL(t, t.TempDir(), "advertised.listeners=SASL_PLAINTEXT://192.0.2.8:9092")
+		secured.expectExit(exitUsage, "-X security.protocol=SASL_PLAINTEXT", "", create+login)
+
+		secured.expectExit(0, "saved context", "", "context set far -b "+secured.addr+login)
+		secured.expectExit(exitUsage, "-X security.protocol=SASL_PLAINTEXT", "", create+" --context far")
+		secured.expectExit(0, "mirror old", "", create+login+" -X security.protocol=SASL_PLAINTEXT")
 	})
 }

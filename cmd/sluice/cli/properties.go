@@ -14,6 +14,9 @@ import (
 type properties struct {
 	name   string
 	values map[string]string
+	// namesProtocol is true if the user has written security.protocol in a file or an option of this command. Other options
+	// imply a protocol too, and a context stores the result.
+	namesProtocol bool
 }
 
 func (p properties) get(key, otherwise string) string {

@@ -102,7 +102,13 @@ func (e *env) clientProperties() (properties, error) {
 			return p, usagef("--command-config: %w", err)
 		}
 		p.name = e.commandConfig
+		p.namesProtocol = strings.TrimSpace(values["security.protocol"]) != ""
 		maps.Copy(p.values, values)
+	}
+	for _, option := range e.source.options {
+		if value, ok := strings.CutPrefix(option, "security.protocol="); ok {
+			p.namesProtocol = strings.TrimSpace(value) != ""
+		}
 	}
 	if len(e.source.options) > 0 {
 		p.name = strings.TrimPrefix(p.name+" and -X", " and ")

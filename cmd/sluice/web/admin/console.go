@@ -103,6 +103,15 @@ func (h consoleHost) CheckLogin(r *http.Request) error {
 	return nil
 }
 
+// ExposesSecrets implements console.Host.
+func (h consoleHost) ExposesSecrets(r *http.Request) bool {
+	src := h.s.source.Load()
+	if src == nil || (r.TLS == nil && !loopback(r.RemoteAddr)) {
+		return true
+	}
+	return replicatesInClearText(src.Broker.Config, src.Broker.Controller.Image().Nodes())
+}
+
 // AcceptsTokens implements console.Host.
 func (h consoleHost) AcceptsTokens() bool { return h.s.acceptsBearer() }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/web/httpserver"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 )
 
 const clearTextDenied = "this port has no TLS, so it takes no login from another machine: write its address on the broker as " +
@@ -62,4 +64,16 @@ func (s *Server) exposesLogin(r *http.Request) bool {
 	}
 	_, permitted := s.clearTextPorts.Load(own.Port)
 	return !permitted
+}
+
+// replicatesInClearText reports whether the metadata may reach another machine without TLS. Nodes that share a secret
+// encrypt as soon as one of their listeners does.
+func replicatesInClearText(settings *config.Resolver, nodes []*meta.Node) bool {
+	peer, _ := settings.Static().Peer() // The start has checked it.
+	servesTLS := settings.Static().UsesTLS() || slices.ContainsFunc(settings.Broker().Listeners, config.Listener.UsesTLS)
+	sharesSecret := peer.SecretFile != "" || peer.SASL != nil
+	if len(nodes) < 2 || peer.TLS != nil || (servesTLS && sharesSecret) {
+		return false
+	}
+	return slices.ContainsFunc(nodes, func(n *meta.Node) bool { return !config.Local(n.Peer) })
 }

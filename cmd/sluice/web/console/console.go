@@ -55,6 +55,8 @@ type Host interface {
 	Identify(r *http.Request) (User, error)
 	// CheckLogin returns an error if the request's connection must not carry a password or token.
 	CheckLogin(r *http.Request) error
+	// ExposesSecrets reports whether a secret that the request stores in the metadata would cross a network without TLS.
+	ExposesSecrets(r *http.Request) bool
 	// LogIn verifies credentials. It audits and delays a failure.
 	LogIn(r *http.Request, c Credentials) (User, error)
 	// AcceptsTokens reports whether LogIn can verify OAuth tokens.

@@ -10,11 +10,34 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
 func mirrorURL(name string) string { return address("/mirrors/detail", "name", name) }
+
+const (
+	clearTextField = "clear_text"
+	clearTextLabel = "Send the password without TLS"
+)
+
+// checkSourcePassword keeps the source's password off a network without TLS, unless the user has allowed that.
+func checkSourcePassword(r *request, source *mirrors.Source) error {
+	if source.SASL == nil || r.has(clearTextField) {
+		return nil
+	}
+
+	remote := slices.ContainsFunc(source.Brokers, func(addr string) bool { return !config.Local(addr) })
+	switch {
+	case r.console.o.Host.ExposesSecrets(r.http):
+		return invalid("this console or the brokers' connections to each other have no TLS, so the password was not passed on; "+
+			"turn TLS on, or select %q", clearTextLabel)
+	case remote && source.TLS == nil && source.SASL.Mechanism == "PLAIN":
+		return invalid("PLAIN without TLS sends the password to the source in clear text; choose TLS, or select %q", clearTextLabel)
+	}
+	return nil
+}
 
 func createMirror(r *request) (*dialog, error) {
 	d := &dialog{
@@ -32,11 +55,15 @@ func createMirror(r *request) (*dialog, error) {
 			{Name: "mechanism", Label: "Login", Choices: append([]choice{{"", "None"}}, choices("SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN")...)},
 			{Name: "user", Label: "User"},
 			{Name: "password", Label: "Password", Type: password},
+			{Name: clearTextField, Label: clearTextLabel, Type: checkbox},
 		},
 	}
 	d.plan = func() (*change, error) {
 		req, err := mirrorRequest(r)
 		if err != nil {
+			return nil, err
+		}
+		if err := checkSourcePassword(r, req.Source); err != nil {
 			return nil, err
 		}
 		c := &change{
