@@ -101,7 +101,7 @@ func (w *lossWorld) trimTo(p partition, before int64) {
 func (w *lossWorld) addPartition(s *subject) {
 	count := len(w.layout(w.Site, s.name)[s.name].Partitions)
 	if count < 3 {
-		w.do("topic add-partitions " + s.name + " --add 1")
+		w.do("topic add-partitions " + s.name + " --add 1 --force")
 		w.insist("a write to "+s.name, w.writeJobs(s, partition{s.name, int32(count)}, 10, false))
 		linger()
 	}

@@ -132,7 +132,7 @@ func (o *oracle) addPartitions(all []*consumer) {
 			topics = append(topics, c.topic)
 		}
 	}
-	o.Sluice("topic add-partitions --add 1 " + strings.Join(topics, " "))
+	o.Sluice("topic add-partitions --add 1 --force " + strings.Join(topics, " "))
 	o.Healthy()
 }
 

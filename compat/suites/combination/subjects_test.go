@@ -242,7 +242,7 @@ func (c *cell) reshape() {
 		}
 		shape, replicas := c.turn("shape", i, 3), []int{1, 2, 3, 4}
 		if shape == 0 {
-			lines = append(lines, "topic add-partitions "+s.name+" --total 2")
+			lines = append(lines, "topic add-partitions "+s.name+" --total 2 --force")
 			continue
 		}
 		leaving := c.rng.IntN(3)

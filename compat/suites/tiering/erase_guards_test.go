@@ -36,7 +36,7 @@ func TestErasureWaitsForLaterWrites(t *testing.T) {
 			result := make(chan site.Result, 1)
 			go func() { result <- s.Try("topic erase " + topic + " ada --yes --wait --timeout 110s") }()
 			time.Sleep(5 * time.Second)
-			s.Sluice("topic add-partitions " + topic + " --total 3")
+			s.Sluice("topic add-partitions " + topic + " --total 3 --force")
 			s.Sluice("produce "+topic+" -K: -p "+partition, "ada:again")
 			if r := <-result; r.Status != 1 || !strings.Contains(r.Stdout, "never: no tombstone") {
 				t.Errorf("a value was written to the %s partition during the wait: %+v", topic, r)

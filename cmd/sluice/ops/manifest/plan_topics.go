@@ -81,24 +81,42 @@ func (p *planner) updateTopic(ctx context.Context, c *ops.Client, kind string, c
 		p.Skipped = append(p.Skipped, err)
 	}
 	if t.Partitions > current.Partitions {
-		if err := topics.SetPartitions(ctx, c, t.Name, int(t.Partitions), true); err != nil {
-			return t.at.wrap(err)
+		if err := p.growTopic(ctx, c, base, current, t); err != nil {
+			return err
 		}
-		change := base.to("partitions", t.Partitions)
-		change.From = new(fmt.Sprint(current.Partitions))
-		p.add(t.at, []Change{change}, func(ctx context.Context, c *ops.Client) error {
-			err := topics.SetPartitions(ctx, c, t.Name, int(t.Partitions), false)
-			if err != nil || kind != "queue" {
-				return err
-			}
-			return runFresh(ctx, c, finishQueue(t.Name, nil))
-		})
 	}
 	changes, ops := base.differences("", current.Config, t.Config)
 	if len(changes) > 0 {
 		p.changed = append(p.changed, t.Name)
 	}
 	return p.alter(ctx, c, t.at, settings.Topic(t.Name), changes, ops)
+}
+
+// growTopic adds the step that gives an existing topic its partitions. A file cannot confirm that keys of a compacted topic move.
+func (p *planner) growTopic(ctx context.Context, c *ops.Client, base Change, current, t topic) error {
+	err := topics.SetPartitions(ctx, c, t.Name, topics.Growth{Total: int(t.Partitions), DryRun: true})
+	if errors.Is(err, topics.ErrStrandsKeys) {
+		err = t.at.conflict("%v; correct the file, or run: sluice topic add-partitions %s --total %d --force", err, t.Name, t.Partitions)
+		if !p.cluster.Unattended {
+			return err
+		}
+		p.Skipped = append(p.Skipped, err)
+		return nil
+	}
+	if err != nil {
+		return t.at.wrap(err)
+	}
+
+	change := base.to("partitions", t.Partitions)
+	change.From = new(fmt.Sprint(current.Partitions))
+	p.add(t.at, []Change{change}, func(ctx context.Context, c *ops.Client) error {
+		err := topics.SetPartitions(ctx, c, t.Name, topics.Growth{Total: int(t.Partitions)})
+		if err != nil || base.Kind != "queue" {
+			return err
+		}
+		return runFresh(ctx, c, finishQueue(t.Name, nil))
+	})
+	return nil
 }
 
 // checkCounts rejects the partitions and replicas that apply cannot give an existing topic.

@@ -70,7 +70,7 @@ func PlanAlter(ctx context.Context, c *ops.Client, spec Spec, given func(option 
 		if a.Partitions, a.Grows = n, true; p.settings[orderKey] == "key" {
 			a.Warning = "a key can move to a new partition, where its jobs do not wait for its unfinished ones"
 		}
-		err = topics.SetPartitions(ctx, c, p.name, n, true)
+		err = topics.SetPartitions(ctx, c, p.name, topics.Growth{Total: n, DryRun: true})
 	}
 	return a, err
 }
@@ -129,7 +129,7 @@ func stepOf(r settings.Resource, values map[string]string) Step {
 
 // AddPartitions also gives the share group a position in each new partition.
 func (a Alteration) AddPartitions(ctx context.Context, c *ops.Client) error {
-	if err := topics.SetPartitions(ctx, c, a.Name, a.Partitions, false); err != nil {
+	if err := topics.SetPartitions(ctx, c, a.Name, topics.Growth{Total: a.Partitions}); err != nil {
 		return err
 	}
 	return Finish(ctx, c, a.Name, nil)

@@ -141,28 +141,3 @@ func create(ctx context.Context, c *ops.Client, specs []Spec, dryRun bool) (kadm
 	}
 	return all, nil
 }
-
-// SetPartitions increases the number of partitions of a topic to total.
-func SetPartitions(ctx context.Context, c *ops.Client, name string, total int, dryRun bool) error {
-	if total < 1 || total > math.MaxInt32 {
-		return ops.Errorf(ops.Invalid, "invalid number of partitions %d", total)
-	}
-	update := (*kadm.Client).UpdatePartitions
-	if dryRun {
-		update = (*kadm.Client).ValidateUpdatePartitions
-	}
-	sent := false
-	err := c.Do(ctx, func(c *ops.Client) error {
-		now, err := c.Topics(ctx, name)
-		if err != nil || sent && len(now[0].Partitions) == total {
-			return err
-		}
-		sent = true
-		got, err := update(c.Admin, ctx, total, name)
-		return cmp.Or(err, ops.Explain("add partitions to "+name, got[name].Err, got[name].ErrMessage))
-	})
-	if err == nil && !dryRun {
-		awaitLeaders(ctx, c, []string{name}, func(t kmsg.MetadataResponseTopic) bool { return len(t.Partitions) >= total && hasLeaders(t) })
-	}
-	return err
-}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -121,12 +122,22 @@ func addPartitions(r *request) (*dialog, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &change{
+		c := &change{
 			warning: "Partitions cannot be removed. Existing keys may map to other partitions, which breaks their order.",
 			effect:  []block{stats{{Label: "Partitions now", Value: count(topic.Partitions)}, {Label: "Afterwards", Value: count(total)}}},
-			apply:   func() error { return topics.SetPartitions(r.ctx, r.client, topic.Name, int(total), false) },
 			done:    "The topic now has " + plural(total, "partition") + ".", next: topicURL(topic.Name) + "/partitions",
-		}, topics.SetPartitions(r.ctx, r.client, topic.Name, int(total), true)
+		}
+		err = topics.SetPartitions(r.ctx, r.client, topic.Name, topics.Growth{Total: int(total), DryRun: true})
+		force := errors.Is(err, topics.ErrStrandsKeys)
+		if force {
+			c.warning = sentence(err.Error()) + " Partitions cannot be removed."
+			c.typed = topic.Name
+			err = nil
+		}
+		c.apply = func() error {
+			return topics.SetPartitions(r.ctx, r.client, topic.Name, topics.Growth{Total: int(total), Force: force})
+		}
+		return c, err
 	}
 	return d, nil
 }

@@ -682,6 +682,7 @@ components:
       required: [total]
       properties:
         total: {type: integer, format: int32}
+        force: {type: boolean, description: Also grows a compacted topic that has records.}
     Trim:
       type: object
       description: to is an offset expression such as 100, -10, end or @-7d.

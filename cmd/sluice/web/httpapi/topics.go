@@ -3,6 +3,8 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -59,14 +61,19 @@ func deleteTopic(ctx context.Context, c *ops.Client, r *Request) (topics.Loss, e
 }
 
 type partitionCount struct {
-	Total int `json:"total"`
+	Total int  `json:"total"`
+	Force bool `json:"force,omitempty"`
 }
 
 func addPartitions(ctx context.Context, c *ops.Client, r *Request) (count partitionCount, err error) {
 	if err := decode(r, &count); err != nil {
 		return count, err
 	}
-	return count, topics.SetPartitions(ctx, c, r.topic, count.Total, r.dryRun)
+	err = topics.SetPartitions(ctx, c, r.topic, topics.Growth{Total: count.Total, Force: count.Force, DryRun: r.dryRun})
+	if errors.Is(err, topics.ErrStrandsKeys) {
+		err = fmt.Errorf(`%w; copy the records to a new topic, or add "force": true`, err)
+	}
+	return count, err
 }
 
 func trimTopic(ctx context.Context, c *ops.Client, r *Request) ([]topics.Trim, error) {

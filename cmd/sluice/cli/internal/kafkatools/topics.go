@@ -161,7 +161,14 @@ func (c *call) addPartitions(ctx context.Context, cl *ops.Client) error {
 
 	names, err := c.existingTopics(ctx, cl, true)
 	for _, name := range names {
-		err = errors.Join(err, topics.SetPartitions(ctx, cl, name, int(total), false))
+		growth := topics.Growth{Total: int(total)}
+		failure := topics.SetPartitions(ctx, cl, name, growth)
+		if errors.Is(failure, topics.ErrStrandsKeys) { // Kafka's tool has no flag to confirm with.
+			c.Sayf("warning: %v", failure)
+			growth.Force = true
+			failure = topics.SetPartitions(ctx, cl, name, growth)
+		}
+		err = errors.Join(err, failure)
 	}
 	return err
 }
