@@ -127,7 +127,7 @@ func TestSecureARunningCluster(t *testing.T) {
 	o.openSecuredPort()
 
 	// The stored ACLs must not keep an open broker down.
-	o.run(o.step("acl create") + o.wayBack(2) + "sluice user delete admin --yes; sluice acl create --principal alice --operation read --topic orders")
+	o.run(o.step("acl create") + o.wayBack(2) + "sluice acl create --principal alice --operation read --topic orders")
 	o.runWithCrash(inRoll, o.wayBack(1))
 	o.runWithCrash(1, "sluice topic list", "orders")
 	o.openSecuredPort()
