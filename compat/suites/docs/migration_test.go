@@ -87,6 +87,11 @@ echo '"long"' > value.avsc
 sluice schema register before-value value.avsc
 until sluice topic list -i | grep _sluice_schemas; do sleep 0.1; done`}
 	for _, b := range append([]block{setup}, mirrorBlocks(t, 4, "backup-and-migration/standby.md", "reference/mirrors.md")...) {
+		if strings.Contains(b.script, "produce -J") { // The guide must not write this saved record back.
+			block{script: prelude + `sluice -b "$PRIMARY" topic create prices -p 1 -c cleanup.policy=compact
+echo '{"topic":"prices","key":"k","value":"outdated"}' > not-mirrored-prices-0.jsonl`}.run(t, dir, "")
+		}
+
 		switch b.note {
 		case "run after: the primary stops":
 			block{script: prelude + `until sluice -b "$STANDBY" schema list | grep before-value; do sleep 0.1; done`}.run(t, dir, "")
