@@ -33,27 +33,30 @@ func (p patch) add(e Entry) patch {
 	return append(p, e)
 }
 
-// fit returns the entries that apply to the named file, and its size with them. It stops before an entry that would
+// fit returns the entries that apply to the named file, and its state with them. It stops before an entry that would
 // leave a hole: the file then stays short, and recovery sees that records are missing. Without the file it returns nil.
-func (p patch) fit(fsys vfs.FS, name string) (patch, int64, error) {
+func (p patch) fit(fsys vfs.FS, name string) (patch, patchedInfo, error) {
 	info, err := fsys.Stat(name)
 	if err != nil || info.IsDir() {
-		return nil, 0, unlessMissing(err)
+		return nil, patchedInfo{}, unlessMissing(err)
 	}
 	size := info.Size()
 	for i, e := range p {
 		if e.Position > size {
-			return p[:i], size, nil
+			return p[:i], patchedInfo{info, size}, nil
 		}
 		size = max(size, e.end())
 	}
-	return p, size, nil
+	return p, patchedInfo{info, size}, nil
 }
 
 // apply writes even bytes that appear to be there. After a failed sync they may exist in the page cache alone.
 // It reports whether it stopped at a hole.
+//
+// Retention takes a file's modification time for that of its last append, so a file that had all the entries keeps it.
+// The time of a shorter file precedes the missing appends, and would let them expire early.
 func (p patch) apply(fsys vfs.FS, name string) (hole bool, err error) {
-	fitting, _, err := p.fit(fsys, name)
+	fitting, patched, err := p.fit(fsys, name)
 	hole = fitting != nil && len(fitting) < len(p)
 	if len(fitting) == 0 {
 		return hole, err
@@ -70,6 +73,9 @@ func (p patch) apply(fsys vfs.FS, name string) (hole bool, err error) {
 		if err != nil {
 			break
 		}
+	}
+	if before := patched.FileInfo; before.Size() == patched.size && !hole && !before.ModTime().IsZero() {
+		_ = vfs.SetModTime(f, before.ModTime()) // A failure only delays a deletion.
 	}
 	return hole, cmp.Or(errors.Join(err, f.Close()), unreadable)
 }
@@ -169,12 +175,12 @@ func Overlay(fsys vfs.FS, dir string, locate Locator) (vfs.FS, error) {
 		if !ok {
 			continue
 		}
-		p, size, err := p.fit(fsys, name)
+		p, info, err := p.fit(fsys, name)
 		if err != nil {
 			return nil, err
 		}
 		if len(p) > 0 {
-			o.files[path.Clean(name)] = patchedFile{patch: p, size: size}
+			o.files[path.Clean(name)] = patchedFile{patch: p, size: info.size}
 		}
 	}
 	return o, nil
