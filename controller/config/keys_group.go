@@ -112,9 +112,9 @@ var kafkaGroupKeys = []Key{
 		Doc:     "The heartbeat interval that the members of a share group receive.",
 	},
 	{
-		Name: "share.isolation.level", Type: String, Default: "read_uncommitted",
+		Name: "share.isolation.level", Type: String, Default: "read_committed",
 		Valid: oneOf("read_committed", "read_uncommitted"),
-		Doc:   "Whether a share group receives records of open and aborted transactions.",
+		Doc:   "Whether a share group receives records of open and aborted transactions. Kafka's default is read_uncommitted.",
 	},
 	{
 		Name: "share.partition.max.record.locks", Type: Int, Default: "2000", Valid: atLeast(100),

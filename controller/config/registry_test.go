@@ -32,7 +32,7 @@ func readTable(t *testing.T, name string, columns int) [][]string {
 	return rows
 }
 
-// defaultDifferences are the broker keys whose default is not Kafka's, with the reason.
+// defaultDifferences are the keys whose default is not Kafka's, with the reason.
 var defaultDifferences = map[string]string{
 	"log.dir":                   "/tmp is no place for data: the data directory must be chosen",
 	"ssl.keystore.type":         "PEM is what is read",
@@ -40,6 +40,7 @@ var defaultDifferences = map[string]string{
 	"node.id":                   "required by Kafka, drawn once here",
 	"process.roles":             "required by Kafka",
 	"controller.listener.names": "required by Kafka",
+	"share.isolation.level":     "a client cannot override it, and would run aborted jobs",
 
 	"follower.fetch.last.tiered.offset.enable": "a new replica copies only what is not uploaded",
 }

@@ -54,6 +54,8 @@ func TestConsumePrintsNoAbortedRecord(t *testing.T) {
 			t.Errorf("a share group with the default isolation level: %q", got)
 		}
 
+		f.expectExit(exitUsage, "share.isolation.level=read_uncommitted", "", "consume orders --share -g workers --read-uncommitted")
+
 		f.ok("", words("group seek --share --topic orders --to start chosen")...)
 		f.ok("", words("config set group chosen share.isolation.level=read_uncommitted")...)
 		if got := f.ok("", words("consume orders --share -g chosen -e")...); got != all {
@@ -62,11 +64,37 @@ func TestConsumePrintsNoAbortedRecord(t *testing.T) {
 	})
 }
 
-func TestShareConsumerPrintsNoOpenTransaction(t *testing.T) {
+// startDeliveringAborted returns a broker with the topic orders, whose share group workers reads uncommitted records
+// without showing that anyone has chosen it. The commands see it as they see a broker with Kafka's default.
+func startDeliveringAborted(t *testing.T) *fixture {
+	f := startWithACLs(t)
+	f.ok("", words("acl create --principal ANONYMOUS --operation All --transactional-id *")...)
+	f.ok("", words("topic create orders -p 1")...)
+	f.ok("", words("group seek --share --topic orders --to start workers")...)
+	f.ok("", words("config set group workers share.isolation.level=read_uncommitted")...)
+	f.ok("", words("acl create --deny --principal ANONYMOUS --operation DescribeConfigs --group *")...)
+	return f
+}
+
+func TestShareGroupReadsCommittedRecordsByDefault(t *testing.T) {
 	isolated(t, func(t *testing.T) {
 		f := start(t)
 		f.ok("", words("topic create orders -p 1")...)
 		f.ok("", words("group seek --share --topic orders --to start workers")...)
+		f.endOpen(f.writeOpen("aborted"), kgo.TryAbort)
+		f.endOpen(f.writeOpen("committed"), kgo.TryCommit)
+		f.writeOpen("open")
+
+		got := f.oddClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("orders")).PollFetches(t.Context()).Records()
+		if len(got) != 1 || string(got[0].Value) != "committed" {
+			t.Errorf("a client library has received %d records: %+v", len(got), got)
+		}
+	})
+}
+
+func TestShareConsumerPrintsNoOpenTransaction(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := startDeliveringAborted(t)
 		open := f.writeOpen("open")
 		if r := f.run("", words("consume orders --share -g workers -e --timeout 2s")...); r.code != exitConflict || r.out != "" {
 			t.Errorf("while the transaction is open: %+v", r)
@@ -81,9 +109,7 @@ func TestShareConsumerPrintsNoOpenTransaction(t *testing.T) {
 
 func TestWorkerOfAPlainGroupRunsOnlyCommittedJobs(t *testing.T) {
 	isolated(t, func(t *testing.T) {
-		f := start(t)
-		f.ok("", words("topic create orders -p 1")...)
-		f.ok("", words("group seek --share --topic orders --to start workers")...)
+		f := startDeliveringAborted(t)
 		f.endOpen(f.writeOpen("aborted"), kgo.TryAbort)
 		slow := f.writeOpen("slow")
 
@@ -103,6 +129,7 @@ func TestHiddenIsolationLevelLetsNoAbortedJobThrough(t *testing.T) {
 		f.ok("", words("queue create orders -p 1")...)
 		f.ok("", words("group seek --share --topic orders --to start workers")...)
 		f.ok("", words("group seek --share --topic orders --to start readers")...)
+		f.ok("", words("config set group readers share.isolation.level=read_uncommitted")...)
 		f.endOpen(f.writeOpen("aborted"), kgo.TryAbort)
 		f.endOpen(f.writeOpen("committed"), kgo.TryCommit)
 

@@ -137,6 +137,13 @@ func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) e
 	startsAtEnd := slices.ContainsFunc(settings.Configs, func(s kadm.Config) bool {
 		return s.Key == "share.auto.offset.reset" && s.MaybeValue() == "latest"
 	})
+	readsCommitted := slices.ContainsFunc(settings.Configs, func(s kadm.Config) bool {
+		return s.Key == "share.isolation.level" && s.MaybeValue() == "read_committed"
+	})
+	if r.o.uncommitted && readsCommitted {
+		return usagef("the share group reads only committed records; to change that for all its members, run: "+
+			"sluice config set group %s share.isolation.level=read_uncommitted", shellArg(g.Name))
+	}
 	r.getsAborted = r.o.committed && deliversAborted(settings)
 	for at, log := range r.logs {
 		if g.Type == groupadmin.Missing && startsAtEnd && log.Start < log.End && !isListed(ctx, c, at.Topic, g.Name) {

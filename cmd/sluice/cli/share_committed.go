@@ -17,7 +17,8 @@ import (
 )
 
 // A member of a share group cannot ask for an isolation level, because that is a setting of the whole group.
-// At the default level, the commands therefore look up the outcome of each record of a transaction.
+// In Kafka and before release 0.14 its default is read_uncommitted. On those brokers, the commands therefore look up the
+// outcome of each record of a transaction.
 
 // The pause between two looks at an open transaction doubles within these bounds.
 const (

@@ -209,7 +209,7 @@ func (g group) rules() groupRules {
 			Name: g.name, DeliveryLimit: int(s.number("share.delivery.count.limit")),
 			KeyOrder: s["share.order"] == "key", Delays: s["share.delay.header"] != unset,
 		},
-		topic: g.topic, filtered: s["share.filter"] != unset, readsAborted: s["share.isolation.level"] != "read_committed",
+		topic: g.topic, filtered: s["share.filter"] != unset, readsAborted: s["share.isolation.level"] == "read_uncommitted",
 		copies: s["errors.deadletterqueue.copy.record.enable"] == "true", rejectMalformed: s["share.delay.malformed"] != "deliver" && s["share.delay.header"] != unset,
 	}
 }
