@@ -50,17 +50,18 @@ func protectedTopic(name, rule string) error {
 		"`sluice topic alter %[1]s -c %[2]s=false`.", name, config.ProtectionKey, rule)
 }
 
-// keepAdvice is for a request that removes the setting among others, as a tool does whose file lacks it.
+// keepAdvice is for a request that removes the setting, as a tool does whose file lacks it.
 const keepAdvice = "To keep the protection, add " + config.ProtectionKey + "=true to the request, or to the file of the tool that sends it."
 
 // checkProtection rejects a change of settings under which a protected topic would delete more, and one that lifts a
-// protection among other things. The command's earlier changes count, because two harmless ones can combine.
+// protection in any way but by a sole, explicit false.
+// The command's earlier changes count, because two harmless ones can combine.
 func (e *execution) checkProtection(r AlterResource, record Record) error {
 	switch change := record.(type) {
 	case topicConfigRecord:
 		return e.checkProtectedTopic(r, change)
 	case brokerConfigRecord:
-		return e.checkProtectedDefaults(r, change)
+		return e.checkProtectedDefaults(change)
 	}
 	return nil
 }
@@ -95,12 +96,12 @@ func (e *execution) checkProtectedTopic(r AlterResource, change topicConfigRecor
 	}
 
 	next := after.Topic(r.Name).Config
-	if !e.image.Protects(e.env.Static, next) && !liftsAlone(r, change.Set, change.Delete) {
+	if !e.image.Protects(e.env.Static, next) && !liftsAlone(change.Set, change.Delete) {
 		if slices.Contains(change.Delete, config.ProtectionKey) {
 			return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is protected by %s, and this request would remove that setting. %s "+
 				"To lift it, run `sluice topic alter %[1]s -c %[2]s=false`.", t.Name, config.ProtectionKey, keepAdvice)
 		}
-		return protectedTopic(t.Name, "a request that lifts the protection must name that setting and change no other")
+		return protectedTopic(t.Name, "a request that lifts the protection must set that setting to false and change no other")
 	}
 
 	for _, broker := range e.distinctLayers(before, after) {
@@ -111,7 +112,7 @@ func (e *execution) checkProtectedTopic(r AlterResource, change topicConfigRecor
 	return nil
 }
 
-func (e *execution) checkProtectedDefaults(r AlterResource, change brokerConfigRecord) error {
+func (e *execution) checkProtectedDefaults(change brokerConfigRecord) error {
 	if _, set := change.Set[config.ProtectionKey]; set && change.Broker != "" {
 		return kafkaproto.Faultf(kerr.InvalidRequest, "%s applies to the whole cluster: set it without a broker id.", config.ProtectionKey)
 	}
@@ -126,8 +127,8 @@ func (e *execution) checkProtectedDefaults(r AlterResource, change brokerConfigR
 	}
 
 	lifts := before.Protects(e.env.Static, nil) && !after.Protects(e.env.Static, nil)
-	if lifts && !liftsAlone(r, change.Set, change.Delete) {
-		text := "A request that turns the default of " + config.ProtectionKey + " off must name that setting and change no other."
+	if lifts && !liftsAlone(change.Set, change.Delete) {
+		text := "A request that turns the default of " + config.ProtectionKey + " off must set that setting to false and change no other."
 		if slices.Contains(change.Delete, config.ProtectionKey) {
 			text += " " + keepAdvice
 		}
@@ -151,11 +152,10 @@ func (e *execution) checkProtectedDefaults(r AlterResource, change brokerConfigR
 	return nil
 }
 
-// liftsAlone reports whether a request names the protection and changes nothing else. AlterConfigs removes each setting
-// that it omits, so a tool that does not know the protection would otherwise lift it.
-func liftsAlone(r AlterResource, set map[string]string, removed []string) bool {
-	named := slices.ContainsFunc(r.Ops, func(op AlterOp) bool { return op.Name == config.ProtectionKey })
-	return named && len(set)+len(removed) == 1
+// liftsAlone reports whether a change sets the protection to false, and does nothing else. A removal does not count: a tool
+// that does not know the protection omits it in AlterConfigs, or deletes it as undeclared.
+func liftsAlone(set map[string]string, removed []string) bool {
+	return set[config.ProtectionKey] == "false" && len(set)+len(removed) == 1
 }
 
 // changesTopicDefault reports whether a change touches a broker setting that topics inherit.

@@ -163,12 +163,17 @@ func TestLiftingIsARequestOfItsOwn(t *testing.T) {
 	omitted := m.do(t, AlterConfigs{Resources: []AlterResource{onTopic("")}, Replace: true})
 	wantProtected(t, "by omission", omitted.(AlterConfigsResult).Resources[0].Err, "add "+protect)
 	wantProtected(t, "by deletion, with another setting", lastError(t, m, onTopic(config.ProtectionKey+" segment.ms=1000")), "add "+protect)
-	checkErr(t, "by deletion", lastError(t, m, onTopic(config.ProtectionKey)), "")
+	wantProtected(t, "by deletion", lastError(t, m, onTopic(config.ProtectionKey)), "add "+protect)
+	checkErr(t, "by false", lastError(t, m, onTopic(lift)), "")
+	checkErr(t, "deletion of false", lastError(t, m, onTopic(config.ProtectionKey)), "")
 
 	checkErr(t, "on one broker", lastError(t, m, onBroker("1", protect)), "INVALID_REQUEST")
 	checkErr(t, "default", lastError(t, m, onBroker("", protect)), "")
 	wantProtected(t, "default with another setting", lastError(t, m, onBroker("", lift+" max.connections=9")))
 	wantProtected(t, "default by deletion", lastError(t, m, onBroker("", config.ProtectionKey+" max.connections=9")), "add "+protect)
+	wantProtected(t, "default by deletion alone", lastError(t, m, onBroker("", config.ProtectionKey)), "add "+protect)
+	checkErr(t, "the topic's own", lastError(t, m, onTopic(protect)), "")
+	checkErr(t, "deletion under a protecting default", lastError(t, m, onTopic(config.ProtectionKey)), "")
 	wantProtected(t, "used at once", lastError(t, m, onBroker("", lift), onTopic("retention.ms=1")))
 	checkErr(t, "used later", lastError(t, m, onTopic("retention.ms=1")), "")
 }

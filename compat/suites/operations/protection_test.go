@@ -77,14 +77,9 @@ func TestProtectedTopic(t *testing.T) {
 		s.Must(errors.Join(err, trimmed.Error()))
 		s.Holds("orders", 4, 10)
 
-		const warning = `a client removed ` + protection + `, which lifts the protection.*"resource":"Topic:`
 		s.Sluice("topic create plain -p 1")
 		s.Sluice("topic alter plain --unset " + protection)
-		s.Sluice("topic alter orders --unset " + protection)
-		s.Poll("the warning", func() bool { return s.logLines(warning+"orders") == 1 })
-		if s.logLines(warning+"plain") > 0 {
-			t.Error("a warning about a topic that was not protected")
-		}
+		s.Expect(5, "add "+protection+"=true", "topic alter orders --yes --unset "+protection)
 
 		s.Sluice("topic alter orders -c " + protection + "=false")
 		s.Await("deleted topic orders", "topic delete orders --yes")

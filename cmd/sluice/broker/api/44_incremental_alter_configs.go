@@ -21,9 +21,7 @@ func (b *Broker) incrementalAlterConfigs(r *Request) {
 		cmd.Resources = append(cmd.Resources, res)
 	}
 	r.recordAuthors(cmd.Resources)
-	warnOfLifts := r.watchProtection(cmd)
 	b.alter(r, cmd, func(altered []meta.AlteredResource) {
-		warnOfLifts(altered)
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 		for _, a := range altered {
 			rr := kmsg.NewIncrementalAlterConfigsResponseResource()
