@@ -1,6 +1,7 @@
 // Package controller is the folder of who owns what: the metadata of the cluster, its
 // configuration, and the coordinators that keep their state in internal topics.
 //
+//	removal    removed settings that still keep records                                 (pure)
 //	config     one registry of configuration keys; layers, sources, typed views        (pure)
 //	placement  which broker keeps what: new partitions, and the balancer's plans          (pure)
 //	meta       records, Image, commands, one Apply: the metadata state machine          (pure)
@@ -13,7 +14,7 @@
 //	quota      client quotas and their precedence
 //	usage      the memory that each user's groups, offsets and sessions take
 //
-// Imports go left only: config, placement <- meta <- quorum <- balancer, coord <- group.
+// Imports go left only: removal <- config, placement <- meta <- quorum <- balancer, coord <- group.
 //
 // This package holds no code and starts no goroutine.
 package controller

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicelog/sluice/controller/removal"
 )
 
 func TestGroupLayers(t *testing.T) {
 	r := newResolver(t, map[string]string{"group.share.record.lock.duration.ms": "20000", "group.share.max.delivery.count.limit": "6"})
-	r.SetDynamic(map[string]string{"group.share.assignment.interval.ms": "7"}, nil)
+	r.SetDynamic(map[string]string{"group.share.assignment.interval.ms": "7"}, nil, removal.Defaults{})
 	overrides := map[string]string{"share.delivery.count.limit": "9", "share.order": "key"}
 	got := r.Layers().Group(overrides).Share
 	if got.LockDuration != 20*time.Second || got.AssignmentInterval != 7*time.Millisecond || !got.KeyOrder {
@@ -70,7 +72,7 @@ func TestLockBoundIsDynamic(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.SetDynamic(raised, nil)
+	r.SetDynamic(raised, nil, removal.Defaults{})
 	if err := r.Layers().ValidateGroup(overrides); err != nil || r.Layers().Group(overrides).Share.LockDuration != 10*time.Minute {
 		t.Errorf("after raising the bound: %v, %+v", err, r.Layers().Group(overrides).Share)
 	}

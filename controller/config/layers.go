@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
@@ -15,6 +16,7 @@ type Layers struct {
 	static         *Static
 	clusterDefault map[string]string
 	broker         map[string]string
+	removed        removal.Defaults
 	defaultGroup   atomic.Pointer[GroupSettings] // caches Group(nil)
 }
 
@@ -184,14 +186,14 @@ func NewResolver(s *Static) *Resolver {
 func (r *Resolver) set(l *Layers) { r.current.Store(&view{layers: l, broker: newBroker(l)}) }
 
 // SetDynamic swaps in the dynamic layers of the metadata: cluster-wide defaults and this broker's.
-func (r *Resolver) SetDynamic(clusterDefault, broker map[string]string) {
+func (r *Resolver) SetDynamic(clusterDefault, broker map[string]string, removed removal.Defaults) {
 	r.change.Lock()
 	defer r.change.Unlock()
 	l := r.Layers()
-	if maps.Equal(l.clusterDefault, clusterDefault) && maps.Equal(l.broker, broker) {
+	if maps.Equal(l.clusterDefault, clusterDefault) && maps.Equal(l.broker, broker) && l.removed.Equal(removed) {
 		return
 	}
-	r.set(NewLayers(l.static, clusterDefault, broker))
+	r.set(&Layers{static: l.static, clusterDefault: clusterDefault, broker: broker, removed: removed})
 }
 
 // Pin adds static values learnt while starting (node.id, log.dirs), so that DescribeConfigs shows
@@ -200,7 +202,7 @@ func (r *Resolver) Pin(values map[string]string) {
 	r.change.Lock()
 	defer r.change.Unlock()
 	l := r.Layers()
-	r.set(NewLayers(l.static.With("start", values), l.clusterDefault, l.broker))
+	r.set(&Layers{static: l.static.With("start", values), clusterDefault: l.clusterDefault, broker: l.broker, removed: l.removed})
 }
 
 // Layers is the stack in force; it changes identity when, and only when, a value may have changed.

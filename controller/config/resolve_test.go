@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -73,7 +74,7 @@ func kafkasExample(t *testing.T) (*Resolver, map[string]string) {
 	})
 	r.SetDynamic(
 		map[string]string{"min.insync.replicas": "1", "log.retention.ms": "7000"},
-		map[string]string{"log.retention.ms": "8000", "compression.type": "zstd"})
+		map[string]string{"log.retention.ms": "8000", "compression.type": "zstd"}, removal.Defaults{})
 	topic := map[string]string{}
 	for name, value := range map[string]string{
 		"retention.ms": " 1000 ", "preallocate": "TRUE", "cleanup.policy": "delete, compact",
@@ -156,7 +157,7 @@ func TestStandIns(t *testing.T) {
 		{static: map[string]string{"log.flush.scheduler.interval.ms": "9", "log.flush.interval.ms": "8"}, key: "flush.ms", want: "8", source: 4},
 	} {
 		r := newResolver(t, c.static)
-		r.SetDynamic(c.clusterWide, c.broker)
+		r.SetDynamic(c.clusterWide, c.broker, removal.Defaults{})
 		for _, e := range r.DescribeTopic(c.ownOverrides) {
 			if e.Name == c.key && (*e.Value != c.want || e.Source != c.source) {
 				t.Errorf("%v %v %v: %s is %s from %d, want %s from %d", c.static, c.clusterWide,
@@ -282,11 +283,11 @@ func TestValidate(t *testing.T) {
 func TestResolverIdentity(t *testing.T) {
 	r := newResolver(t, nil)
 	before := r.Layers()
-	r.SetDynamic(map[string]string{}, nil)
+	r.SetDynamic(map[string]string{}, nil, removal.Defaults{})
 	if r.Layers() != before {
 		t.Error("nothing changed, but Layers did")
 	}
-	r.SetDynamic(nil, map[string]string{"message.max.bytes": "5", "max.connections": "6"})
+	r.SetDynamic(nil, map[string]string{"message.max.bytes": "5", "max.connections": "6"}, removal.Defaults{})
 	if r.Layers() == before || r.Topic(nil).MaxMessageBytes != 5 || r.Broker().MaxConns != 6 {
 		t.Error("a dynamic change is not seen")
 	}

@@ -1,6 +1,10 @@
 package config
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/sluicelog/sluice/controller/removal"
+)
 
 // TestCatchUpRate: moves are bounded unless that is switched off, and Kafka's key goes before ours.
 func TestCatchUpRate(t *testing.T) {
@@ -16,7 +20,7 @@ func TestCatchUpRate(t *testing.T) {
 		{map[string]string{ours: "0", kafkas: "0"}, 0},
 	} {
 		r := NewResolver(&Static{})
-		r.SetDynamic(c.dynamic, nil)
+		r.SetDynamic(c.dynamic, nil, removal.Defaults{})
 		if got := r.Broker().CatchUpRate; got != c.want {
 			t.Errorf("%v: %d, want %d", c.dynamic, got, c.want)
 		}

@@ -48,6 +48,9 @@ type Topic struct {
 	MinCleanableRatio float64
 	// CleanupSuspended is sluice.cleanup.suspended. The other fields have the values that apply once it ends.
 	CleanupSuspended bool
+	// DeletionDelayed means that removed settings still keep records, and CompactionDelayed that they suspend compaction.
+	// Only Layers.TopicInForce sets them.
+	DeletionDelayed, CompactionDelayed bool
 
 	SegmentBytes   int
 	SegmentAge     time.Duration
@@ -241,6 +244,8 @@ func (t *Topic) StoreConfig(id kafkaproto.PartitionID) store.Config {
 	}
 	if t.CleanupSuspended { // The policy stays, because it decides what the bucket holds.
 		c.RetentionBytes, c.RetentionAge = -1, -1
+	}
+	if t.CleanupSuspended || t.CompactionDelayed {
 		c.CompactionSuspended = true
 		c.MaxCompactionLag = 0
 	}

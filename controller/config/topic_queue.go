@@ -9,6 +9,9 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// AcceptsDeadLettersKey lets a topic take the dead letters of share groups.
+const AcceptsDeadLettersKey = "errors.deadletterqueue.group.enable"
+
 // maxAckedGroups bounds the coordinator requests that one topic's retention causes.
 const maxAckedGroups = 100
 

@@ -20,6 +20,9 @@ func (e *execution) alterConfigs(c AlterConfigs) Result {
 		kind ResourceType
 		name string
 	}
+	if len(c.Resources) == 0 && !c.ValidateOnly {
+		e.completeRemovals(c.Complete)
+	}
 	copies := make(map[resource]int, len(c.Resources))
 	for _, r := range c.Resources {
 		copies[resource{r.Type, r.Name}]++
@@ -31,7 +34,8 @@ func (e *execution) alterConfigs(c AlterConfigs) Result {
 		if copies[resource{r.Type, r.Name}] > 1 {
 			row.Err = kafkaproto.Faultf(kerr.InvalidRequest, "Each resource must appear at most once.")
 		} else if record, row.Err = e.alter(r, c.Replace); row.Err == nil {
-			row.Err = cmp.Or(e.checkMirroredSettings(r, record), e.checkSuspension(r))
+			row.Err = cmp.Or(e.checkMirroredSettings(r, record), e.checkSuspension(r), e.checkRemovals(r, record))
+			record = e.delayRemovals(r, record)
 		}
 		if g, ok := record.(groupConfigRecord); ok && row.Err == nil {
 			record, row.Err = chargeGroupConfig(e, c.User, c.UserLimit, g)

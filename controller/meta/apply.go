@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -68,7 +69,7 @@ func (r topicRecord) apply(i *Image) error {
 	i.addTopic(&Topic{
 		Name: r.Name, ID: tid, Version: r.Version, Config: r.Config,
 		Internal: IsInternal(r.Name), Partitions: r.Partitions, autoFailover: r.AutoFailover, author: r.Author, user: r.User,
-		provisional: r.Provisional, producersFrom: r.ProducersFrom,
+		provisional: r.Provisional, producersFrom: r.ProducersFrom, removal: r.Removal,
 	})
 	return nil
 }
@@ -108,7 +109,7 @@ func (r partitionsRecord) apply(i *Image) error {
 	}
 	i.putTopic(t, &Topic{
 		Name: t.Name, ID: t.ID, Version: r.Version, Config: t.Config, Internal: t.Internal,
-		Partitions: slices.Concat(t.Partitions, r.Partitions), user: r.User,
+		Partitions: slices.Concat(t.Partitions, r.Partitions), user: r.User, removal: t.removal,
 	})
 	return nil
 }
@@ -130,7 +131,7 @@ func (r partitionChangeRecord) apply(i *Image) error {
 	}
 	i.putTopic(t, &Topic{
 		Name: t.Name, ID: t.ID, Version: t.Version, Config: t.Config, Internal: t.Internal,
-		Partitions: next,
+		Partitions: next, removal: t.removal,
 	})
 	return nil
 }
@@ -142,7 +143,7 @@ func (r topicConfigRecord) apply(i *Image) error {
 	}
 	i.putTopic(t, &Topic{
 		Name: t.Name, ID: t.ID, Version: r.Version, Internal: t.Internal, Partitions: t.Partitions, ViewOf: t.ViewOf,
-		Config: changed(t.Config, r.Set, r.Delete), author: r.Author,
+		Config: changed(t.Config, r.Set, r.Delete), author: r.Author, removal: cmp.Or(r.Removal, t.removal).Without(r.Set),
 	})
 	return nil
 }
@@ -198,7 +199,10 @@ func (r brokerConfigRecord) apply(i *Image) error {
 	if next == nil {
 		next = make(map[string]*brokerConfig)
 	}
-	next[r.Broker] = &brokerConfig{version: r.Version, values: changed(old.values, r.Set, r.Delete), followAuthor: old.followAuthorAfter(r)}
+	next[r.Broker] = &brokerConfig{
+		version: r.Version, values: changed(old.values, r.Set, r.Delete), followAuthor: old.followAuthorAfter(r),
+		removal: cmp.Or(r.Removal, old.removal).Without(r.Set),
+	}
 	i.brokers = next
 	for _, n := range i.nodes {
 		if nodeName(n.ID) == r.Broker && n.Draining != (next[r.Broker].values[config.DrainKey] == "true") {

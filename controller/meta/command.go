@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -133,6 +134,8 @@ type AlterConfigs struct {
 	// to the user of each topic.
 	User      string `level:"7"`
 	UserLimit int64  `level:"7"`
+	// Complete, in a command without Resources, ends the delay of these removals.
+	Complete []removal.Ref `level:"14"`
 }
 
 // AlterResource changes one resource's settings, all or nothing.

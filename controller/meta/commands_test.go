@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -362,7 +363,7 @@ func TestSettingsMemo(t *testing.T) {
 	if topic.Settings(r) != first {
 		t.Error("the view is made anew each time")
 	}
-	r.SetDynamic(map[string]string{"log.retention.ms": "5"}, nil)
+	r.SetDynamic(map[string]string{"log.retention.ms": "5"}, nil, removal.Defaults{})
 	if second := topic.Settings(r); second == first || second.RetentionAge.Milliseconds() != 5 {
 		t.Error("a dynamic change is not seen")
 	}

@@ -30,6 +30,8 @@
 //	M9  Execute returns no record type, version, field or setting above the finalized feature level,
 //	    and no string that is not UTF-8 (level.go). The feature level never decreases.
 //	M10 A schema id is bound to one definition in its context, and is never issued again (schemas.go).
+//	M11 A client's request that only omits or removes a setting lifts no protection and, from feature
+//	    level 14, deletes no record at once (removal.go).
 //
 // Who leads a partition, and who votes in the metadata's own raft group, is not in here.
 //

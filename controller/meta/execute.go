@@ -32,6 +32,8 @@ type Env struct {
 	ImportedTopicID kafkaproto.TopicID
 	// MinProducerID is the lowest id that AllocateProducerIDs may return.
 	MinProducerID kafkaproto.ProducerID
+	// NowMs dates removed settings.
+	NowMs int64
 }
 
 // Execute checks a command against the image and gives the records that carry it out; none when

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/quota"
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -48,6 +49,7 @@ type brokerConfig struct {
 	values  map[string]string
 	// followAuthor last set config.RegistryFollowKey.
 	followAuthor *Author
+	removal      *removal.Settings
 }
 
 // Empty is the image before the first record.

@@ -30,19 +30,36 @@ func (e *execution) protects(t *Topic) bool { return e.image.Protects(e.env.Stat
 // protectingQueue returns the protected queue whose dead letters a topic holds, or "". The topic's own setting takes precedence.
 // It is derived, and not copied, so that it ends with the queue's protection.
 func (e *execution) protectingQueue(letters *Topic) string {
-	if _, own := letters.Config[config.ProtectionKey]; own || !e.layers.Topic(letters.Config).DeadLetters {
+	if _, own := letters.Config[config.ProtectionKey]; own {
 		return ""
 	}
 
-	for t := range e.image.Topics() {
-		if e.image.GroupConfig(t.Name)[config.DeadLetterTopicKey] != letters.Name || !e.protects(t) {
-			continue
-		}
-		if slices.Contains(e.layers.Topic(t.Config).AckedGroups, t.Name) {
+	for _, t := range e.queuesOf(letters) {
+		if e.protects(t) {
 			return t.Name
 		}
 	}
 	return ""
+}
+
+// isQueue reports whether a topic's acked retention waits for the group of the same name.
+func (e *execution) isQueue(t *Topic) bool {
+	return slices.Contains(e.layers.Topic(t.Config).AckedGroups, t.Name)
+}
+
+// queuesOf returns the queues whose dead letters a topic holds.
+func (e *execution) queuesOf(letters *Topic) []*Topic {
+	if !e.layers.Topic(letters.Config).DeadLetters {
+		return nil
+	}
+
+	var queues []*Topic
+	for t := range e.image.Topics() {
+		if e.image.GroupConfig(t.Name)[config.DeadLetterTopicKey] == letters.Name && e.isQueue(t) {
+			queues = append(queues, t)
+		}
+	}
+	return queues
 }
 
 func protectedTopic(name, rule string) error {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
@@ -86,6 +87,7 @@ type (
 		Provisional  bool    `json:"provisional,omitempty" level:"13"`
 		// ProducersFrom is the lowest producer id for which Image.HoldsHistoryOf can be true.
 		ProducersFrom *kafkaproto.ProducerID `json:"producersFrom,omitempty" level:"13"`
+		Removal       *removal.Settings      `json:"removal,omitempty" level:"14"`
 	}
 	// viewRecord makes a topic that shows records of another one.
 	viewRecord struct {
@@ -118,6 +120,8 @@ type (
 		Delete  []string          `json:"delete,omitempty"`
 		// Author, if set, replaces the topic's author.
 		Author *Author `json:"author,omitempty" level:"6"`
+		// Removal, if set, replaces that of the topic.
+		Removal *removal.Settings `json:"removal,omitempty" level:"14"`
 	}
 	// removeTopicRecord deletes a topic.
 	removeTopicRecord struct {
@@ -132,6 +136,8 @@ type (
 		Delete  []string          `json:"delete,omitempty"`
 		// FollowAuthor, if set, replaces the author of config.RegistryFollowKey.
 		FollowAuthor *Author `json:"followAuthor,omitempty" level:"7"`
+		// Removal, if set, replaces that of these settings.
+		Removal *removal.Settings `json:"removal,omitempty" level:"14"`
 	}
 	// producerIDsRecord gives the ids below Next to a broker.
 	producerIDsRecord struct {

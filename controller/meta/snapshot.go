@@ -25,7 +25,9 @@ func (i *Image) Snapshot() []Record {
 	}
 	for _, name := range slices.Sorted(maps.Keys(i.brokers)) {
 		c := i.brokers[name]
-		records = append(records, brokerConfigRecord{Broker: name, Version: c.version, Set: c.values, FollowAuthor: c.followAuthor})
+		records = append(records, brokerConfigRecord{
+			Broker: name, Version: c.version, Set: c.values, FollowAuthor: c.followAuthor, Removal: c.removal,
+		})
 	}
 	for g := range treeAll(i.groups.byID) {
 		records = append(records, groupConfigRecord{
@@ -46,6 +48,7 @@ func (i *Image) Snapshot() []Record {
 		records = append(records, topicRecord{
 			Name: t.Name, ID: id(t.ID), Version: t.Version, Partitions: t.Partitions, Config: t.Config,
 			AutoFailover: t.autoFailover, Author: t.author, User: t.user, Provisional: t.provisional, ProducersFrom: t.producersFrom,
+			Removal: t.removal,
 		})
 	}
 	for _, v := range i.views {

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -20,6 +21,7 @@ type Topic struct {
 	autoFailover bool // the topic was created at feature level 5 or later
 	provisional  bool
 	author       *Author
+	removal      *removal.Settings
 	user         string // the principal whose limit it counts towards, if any
 
 	producersFrom *kafkaproto.ProducerID // see topicRecord; nil once a partition has had a single replica
@@ -43,7 +45,7 @@ func (t *Topic) Settings(r *config.Resolver) *config.Topic {
 	if s := t.settings.Load(); s != nil && s.layers == layers {
 		return s.view
 	}
-	view := layers.Topic(t.Config)
+	view := layers.TopicInForce(t.Config, t.removal.All())
 	view.Internal, view.Transactions = t.Internal, t.Name == TransactionState
 	t.settings.Store(&settings{layers: layers, view: view})
 	return view

@@ -128,7 +128,7 @@ func (c *Controller) execute(
 ) (*meta.Image, meta.Result, error) {
 	env := meta.Env{
 		Static: c.o.Config.Static(), Node: c.identity.NodeID, Random: c.o.Random, BootstrapLevel: c.bootstrapLevel(),
-		MinProducerID: c.minProducerID,
+		MinProducerID: c.minProducerID, NowMs: nowMs,
 	}
 	if stored := c.stored.Load(); stored != nil {
 		env.Bytes = *stored
@@ -193,7 +193,7 @@ func (c *Controller) publish(img *meta.Image) error {
 	}
 	c.subMu.Lock()
 	defer c.subMu.Unlock()
-	c.o.Config.SetDynamic(img.BrokerConfig(""), img.BrokerConfig(nodeName(c.identity.NodeID)))
+	c.o.Config.SetDynamic(img.BrokerConfig(""), img.BrokerConfig(nodeName(c.identity.NodeID)), img.RemovedDefaults(c.identity.NodeID))
 	c.publishing.Store(true)
 	for _, fn := range c.subscribers {
 		fn(c.current, img)

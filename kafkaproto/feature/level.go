@@ -66,7 +66,7 @@ var summaries = [...]string{
 	Level13: "no clear text between nodes that serve TLS; three replicas for topics that were created before the third broker joined; " +
 		"partition counts in committed offsets; write times in snapshots; the order of a new producer's first batches; " +
 		"the names of a Kerberos account in delegation tokens and the authors of jobs; markers of backfills and of dropped replicas",
-	Level14: "a former leader forwards batches with acks=0",
+	Level14: "a former leader forwards batches with acks=0; a delay for the deletions that follow from a removed setting",
 }
 
 // Newest returns the highest level that this release supports.

@@ -28,7 +28,7 @@ func (a *alterFlags) bind(cmd *cobra.Command) {
 	f.StringArrayVar(&a.add, "append", nil, "add a value to a list setting, as key=value")
 	f.StringArrayVar(&a.sub, "subtract", nil, "remove a value from a list setting, as key=value")
 	f.BoolVar(&a.dryRun, "dry-run", false, "validate the change without applying it")
-	f.BoolVarP(&a.yes, "yes", "y", false, "skip the confirmation prompt for settings that delete records")
+	f.BoolVarP(&a.yes, "yes", "y", false, "skip the confirmation prompt for settings that delete records, and the delay of --unset")
 }
 
 // changes checks the flags and gives them as the protocol has them. known judges each key.
@@ -115,10 +115,8 @@ func (e *env) topicAlter(ctx context.Context, c *client, names []string, changes
 }
 
 // alter asks for a confirmation only at a terminal. A script that names a setting gets a warning, because it cannot answer.
+// Its removals count as confirmed only with --yes, or if they delete no stored record.
 func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, a alterFlags) error {
-	send := func(dryRun bool) error {
-		return e.timed(func(ctx context.Context) error { return settings.Alter(ctx, c.service(), r, changes, dryRun) })
-	}
 	var lost, tiered []string
 	var refusal error
 	_ = e.timed(func(ctx context.Context) error { // The change may be what repairs the cluster, so it does not depend on the check.
@@ -136,6 +134,14 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 	})
 	if refusal != nil {
 		return refusal
+	}
+
+	sent := changes
+	if len(lost) == 0 || a.dryRun || a.yes || e.interactive() {
+		sent = settings.Confirmed(changes)
+	}
+	send := func(dryRun bool) error {
+		return e.timed(func(ctx context.Context) error { return settings.Alter(ctx, c.service(), r, sent, dryRun) })
 	}
 
 	if len(lost) > 0 && !a.dryRun && !a.yes && e.interactive() {

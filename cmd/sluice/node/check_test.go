@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -33,7 +34,7 @@ func TestCheckReadsDynamicKeystoresWhenAStartDoes(t *testing.T) {
 			t.Fatal(err)
 		}
 		settings := config.NewResolver(static)
-		settings.SetDynamic(nil, map[string]string{key: c.dynamic})
+		settings.SetDynamic(nil, map[string]string{key: c.dynamic}, removal.Defaults{})
 		if _, err = check(settings, ""); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -56,7 +57,7 @@ func TestCheckReadsKeystoresOfDynamicListeners(t *testing.T) {
 				t.Fatal(err)
 			}
 			settings := config.NewResolver(static)
-			settings.SetDynamic(nil, map[string]string{"listeners": listeners})
+			settings.SetDynamic(nil, map[string]string{"listeners": listeners}, removal.Defaults{})
 			if _, err = check(settings, ""); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 				t.Errorf("%s with %s: %v", name, file, err)
 			}

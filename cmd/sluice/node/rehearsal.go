@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
@@ -164,7 +165,7 @@ func (r *rehearsal) read() (settings *config.Resolver, objections []string) {
 		return nil, strings.Split(err.Error(), "\n")
 	}
 	settings, img := config.NewResolver(static), r.n.controller.Image()
-	settings.SetDynamic(img.BrokerConfig(""), img.BrokerConfig(strconv.Itoa(int(r.n.controller.NodeID()))))
+	settings.SetDynamic(img.BrokerConfig(""), img.BrokerConfig(strconv.Itoa(int(r.n.controller.NodeID()))), removal.Defaults{})
 	if _, err = check(settings, dir); err != nil {
 		objections = slices.Compact(strings.Split(err.Error(), "\n"))
 	}

@@ -11,6 +11,7 @@ import (
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/removal"
 )
 
 // maxSuggestions bounds the names of one resource that are compared with all keys.
@@ -23,6 +24,9 @@ var settingKeys = map[kmsg.ConfigResourceType]func(string) (*config.Key, bool){
 // changedSetting audits the change of a setting, and records an accepted one that has no effect. Kafka's responses have no
 // field for a warning. index is the setting's position in its resource.
 func (r *Request) changedSetting(of describedResource, code int16, index int, op kmsg.IncrementalAlterConfigOp, name string, value *string) {
+	if op == kmsg.IncrementalAlterConfigOpDelete && value != nil && *value == removal.Confirmed {
+		value = nil
+	}
 	if r.audited() || name == config.ProtectionKey { // Even a broker without security records who lifted a protection.
 		r.recordConfigChange(of, code, op.String()+" "+auditedSetting(of.kind, name, value))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/changelog"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/removals"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/upkeep"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/volumes"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
@@ -24,6 +25,7 @@ var All = []host.Feature{
 	mirror.Feature,
 	objects.Backups,
 	erasure.Feature,
+	removals.Feature,
 	volumes.Feature,
 	upkeep.Jobs,
 	upkeep.Limits,

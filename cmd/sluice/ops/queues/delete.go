@@ -216,6 +216,7 @@ func (l *Loss) apply(ctx context.Context, c *ops.Client) error {
 	for _, key := range slices.Sorted(maps.Keys(l.parts.settings)) {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
 	}
+	changes = settings.Confirmed(changes)
 	if slices.Contains(l.Kept, l.parts.settings[config.DeadLetterTopicKey]) { // Brokers may insist on the settings that guard its records.
 		if err := settings.Alter(ctx, c, settings.Group(l.Name), changes, true); err != nil {
 			return err

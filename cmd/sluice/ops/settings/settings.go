@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/removal"
 )
 
 // Resource is a topic, a group or a broker.
@@ -186,6 +187,18 @@ func (r Resource) only(found kadm.ResourceConfigs, err error) ([]kadm.Config, er
 		return nil, fmt.Errorf("%s: DescribeConfigs returned %d results, expected 1", r, len(found))
 	}
 	return found[0].Configs, ops.Explain(r.String(), found[0].Err, found[0].ErrMessage)
+}
+
+// Confirmed marks the removals among changes as a user's decision. Without that mark, brokers delay the deletions that follow
+// from a removal, and reject one that would dismantle a queue.
+func Confirmed(changes []kadm.AlterConfig) []kadm.AlterConfig {
+	marked := slices.Clone(changes)
+	for i := range marked {
+		if marked[i].Op == kadm.DeleteConfig {
+			marked[i].Value = new(removal.Confirmed)
+		}
+	}
+	return marked
 }
 
 // Alter applies all changes or none.

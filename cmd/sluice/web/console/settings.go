@@ -125,6 +125,7 @@ func (s settingsPages) edit(r *request) (*dialog, error) {
 		if r.has("inherit") {
 			changes[0], next = kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}, text("inherited")
 		}
+		changes = settings.Confirmed(changes) // The preview names what they delete.
 		t := newTable("", "Setting", "Now", "Afterwards")
 		t.add(code(name), settingValue(all[i]), next)
 		c := &change{

@@ -144,6 +144,8 @@ func (p *page) compaction(partition int32, place string, passes int64, delay tim
 		f = needsAction(partition, place, "the settings are unconfirmed; run sluice cluster confirm-settings")
 	case p.settings.CleanupSuspended:
 		f = needsAction(partition, place, "compaction is suspended; set "+config.CleanupSuspendedKey+"=false")
+	case p.settings.DeletionDelayed:
+		f = needsAction(partition, place, "a removed setting delays deletions; see sluice cluster health")
 	case p.result.Deadline:
 		f.WithinMs = passes*(p.settings.MaxCompactionLag.Milliseconds()+cleaner.Backoff.Milliseconds()) + delay.Milliseconds()
 	}
