@@ -31,7 +31,7 @@ GO_DIRS := doc.go docs kafkaproto log replica controller txn cmd compat
 # What drives clients of others, or runs for long, has targets of its own.
 FOREIGN := /compat/suites/(clients|chaos|upgrade|platforms)(/|$$)
 # Most tests of these packages run whole clusters in process, in virtual time. The names of the others end in OnBinary.
-CLUSTER := $(addprefix ./compat/suites/,combination operations queues security mirror schemas tiering views internaltopics transactions prepared zones isolation)
+CLUSTER := $(addprefix ./compat/suites/,combination operations queues security mirror schemas tiering views groups internaltopics transactions prepared zones isolation)
 # The tests of these need the built binary or another program, except the console's that are named …InBubble.
 E2E := $(addprefix ./compat/suites/,console rolling crash diff docs) ./cmd/sluice/broker/features/objects/objectstore
 # These take the built binary to its limits of memory and size.
