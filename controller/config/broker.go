@@ -103,6 +103,7 @@ type Offsets struct {
 	Replication       int16
 	SegmentBytes      int
 	Retention         time.Duration
+	RetentionIsSet    bool
 	RetentionInterval time.Duration
 	MetadataMaxBytes  int
 	CommitTimeout     time.Duration
@@ -212,6 +213,7 @@ func newBroker(l *Layers) *Broker {
 	if id, ok := l.static.NodeOf(); ok {
 		b.NodeID = int32(id)
 	}
+	_, b.Offsets.RetentionIsSet = l.at("offsets.retention.minutes", SourceStatic)
 	b.MaxConnsPerIPExcept, _ = parseIPOverrides(r.str("max.connections.per.ip.overrides"))
 	b.readThrottles(r)
 	b.readListeners(l.static, r)

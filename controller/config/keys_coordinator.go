@@ -38,7 +38,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "offsets.retention.minutes", Type: Int, Default: "10080", Valid: atLeast(1),
-		Doc: "How long committed offsets are kept after their group became empty.",
+		Doc: "How long an unused offset is kept. While this is unset, it also stays until the log start has passed it.",
 	},
 	{
 		Name: "offsets.topic.compression.codec", Type: Int, Default: "0", Inert: true,

@@ -90,3 +90,7 @@ func (s *Service) enabled(name string) error {
 	}
 	return nil
 }
+
+func (c cluster) permanent(group, metadata string) bool {
+	return c.o.Permanent != nil && c.o.Permanent(group, metadata)
+}

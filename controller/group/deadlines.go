@@ -45,7 +45,7 @@ func (m *Machine) deadlines(id string) (d Deadlines) {
 	d.Silent = silentMembers(g.Sessions(), m.env.Now.Steady)
 	if g.Summary().Empty {
 		for _, k := range m.offsets.Keys(id, "") {
-			if at, expires := m.expiry(g, k); expires {
+			if at, expires := m.expiry(g, k); expires && !m.outlastsRetention(k) {
 				d.OffsetsMs = min(cmp.Or(d.OffsetsMs, at), at)
 			}
 		}

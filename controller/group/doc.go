@@ -28,6 +28,8 @@
 //	C7  A request that is rejected for its member ID, instance ID, generation or epoch changes no response,
 //	    record or deadline of the group's members.
 //	C8  A partition that was added to a topic that a group reads has offset 0 until the group commits another (added.go).
+//	C9  With Config.KeepOffsets, an offset expires only after the log start has passed it, or when its group is beyond the
+//	    limit of abandoned groups (abandoned.go).
 //
 // Goroutines: the runtime's workers, and one that creates __consumer_offsets while somebody waits
 // for it; Service.Close waits for both.

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // ImageTopics gives the topics of an image.
@@ -80,6 +81,9 @@ func ConfigOf(b *config.Broker) Config {
 	c.MaxSize = b.Group.MaxSize
 	c.MaxPendingPerGroup = b.Group.MaxPending
 	c.OffsetRetentionMs = b.Offsets.Retention.Milliseconds()
+	c.KeepOffsets = !b.Offsets.RetentionIsSet
+	c.MaxAbandoned = maxAbandoned
+	c.MaxAbandonedBytes = int(memory.Limit() / abandonedShare)
 	c.RetentionCheckMs = b.Offsets.RetentionInterval.Milliseconds()
 	c.MaxMetadataBytes = b.Offsets.MetadataMaxBytes
 	c.CommitTimeoutMs = b.Offsets.CommitTimeout.Milliseconds()

@@ -20,8 +20,11 @@ func TestConfigOfDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := ConfigOf(config.NewResolver(static).Broker()); got != DefaultConfig() {
-		t.Errorf("the registry's defaults are\n%+v, ours\n%+v", got, DefaultConfig())
+	want := DefaultConfig() // Kafka's, which keep no abandoned group
+	want.KeepOffsets = true
+	want.MaxAbandoned, want.MaxAbandonedBytes = 50_000, 128<<20
+	if got := ConfigOf(config.NewResolver(static).Broker()); got != want {
+		t.Errorf("the registry's defaults are\n%+v, ours\n%+v", got, want)
 	}
 }
 

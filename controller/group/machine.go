@@ -30,6 +30,8 @@ type Machine struct {
 	onExpiry func([]GroupStats)
 	// checkTopics looks for offsets of deleted topics. It may be nil.
 	checkTopics func()
+	// withBounds runs then in a later step, unless the shard is unloaded or overloaded. It may be nil.
+	withBounds func(partitions []kafkaproto.PartitionID, then func(Bounds))
 	// limit is the allowance of the last user who was charged, and heard the group of a member that the step has charged.
 	limit int64
 	heard string
@@ -136,6 +138,7 @@ func (m *Machine) Loaded(now coord.Now) {
 	m.findConflicts()
 	m.recheck = m.sortedGroups()
 	m.updateSightings()
+	m.releaseCharges(m.allAbandoned())
 	m.sweepCharges(&m.env)
 	if m.checkTopics != nil {
 		m.checkTopics()

@@ -33,6 +33,9 @@ type shardRig struct {
 	log     []coord.Record
 	ticket  coord.Ticket
 	replies map[coord.Ticket]any
+	// prepare, if set, changes each new machine before its replay. later has the steps that follow the current one.
+	prepare func(*Machine)
+	later   []func()
 }
 
 func newShardRig(t *testing.T, level feature.Level, settings map[string]string) *shardRig {
@@ -72,10 +75,25 @@ func (r *shardRig) createTopic(name string, partitions int32) {
 // reload replaces the machine with one that has replayed the log. Undelivered replies are lost.
 func (r *shardRig) reload() {
 	r.machine, r.replies = newMachine(DefaultConfig(), clusterOf(&r.options)), map[coord.Ticket]any{}
+	r.later = nil
+	if r.prepare != nil {
+		r.prepare(r.machine)
+	}
 	for i := range r.log {
 		r.must(r.machine.Apply(&r.log[i]))
 	}
 	r.machine.Loaded(r.now)
+	r.runLater()
+}
+
+func (r *shardRig) runLater() {
+	for len(r.later) > 0 {
+		var e coord.Effects[any]
+		step := r.later[0]
+		r.later = r.later[1:]
+		r.machine.Step(r.now, 0, stepInput(func(*Machine, coord.Ticket) { step() }), &e)
+		r.collect(&e)
+	}
 }
 
 // compact removes tombstones and superseded records from the first n records.
@@ -107,6 +125,7 @@ func (r *shardRig) submit(in input) coord.Ticket {
 	r.ticket++
 	r.machine.Step(r.now, r.ticket, in, &e)
 	r.collect(&e)
+	r.runLater()
 	return r.ticket
 }
 
@@ -115,6 +134,7 @@ func (r *shardRig) advance(ms int64) {
 	r.now.Wall, r.now.Steady = r.now.Wall+ms, r.now.Steady+ms
 	r.machine.Tick(r.now, &e)
 	r.collect(&e)
+	r.runLater()
 }
 
 // replying returns a step that replies with the result of a call, or with its error.

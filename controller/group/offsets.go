@@ -305,15 +305,12 @@ func (m *Machine) dropOffsets(to coord.Ticket, in *dropOffsetsInput) {
 func (m *Machine) cleanUp() {
 	m.env.Timers.Set(&m.cleanup, m.env.Now.Steady+m.cfg.RetentionCheckMs)
 	m.expireEndedTxns()
-	// A wall clock that jumps ahead makes nothing old, nor does one that was ahead when the broker began.
-	now := min(m.env.Now.Steady, m.env.Now.Earliest())
 	var expired []GroupStats
 	for _, id := range m.sortedGroups() {
 		g, lost := m.find(id), GroupStats{Group: id}
 		for _, k := range m.offsets.Keys(id, "") {
-			if at, expires := m.expiry(g, k); expires && !m.env.Now.Untrusted && now >= at-m.datedAhead(g, k, now) {
-				lost.Offsets = append(lost.Offsets, OffsetStats{Topic: k.Topic, Partition: k.Partition, Offset: m.offsets.Committed(k).Offset})
-				m.offsets.Write(k, nil, nil)
+			if _, overdue := m.overdue(g, k); overdue && !m.env.Now.Untrusted && !m.outlastsRetention(k) {
+				lost.Offsets = append(lost.Offsets, m.expire(k))
 			}
 		}
 		if len(lost.Offsets) > 0 {
@@ -323,16 +320,43 @@ func (m *Machine) cleanUp() {
 			g.Delete()
 		}
 	}
+	if !m.env.Now.Untrusted {
+		expired = append(expired, m.cleanUpAbandoned()...)
+	}
 	m.future.Sweep()
 	// The finalization may have found this partition without a coordinator.
 	m.countEarlierCommits()
 	m.recheck = slices.AppendSeq(m.recheck, maps.Keys(m.sighted)) // a group can end without a record
-	if len(expired) > 0 && m.onExpiry != nil {
-		m.onExpiry(expired)
-	}
+	m.reportExpired(expired)
 	if m.checkTopics != nil {
 		m.checkTopics()
 	}
+}
+
+// expire deletes a committed offset, and returns what it was.
+func (m *Machine) expire(k offsets.Key) OffsetStats {
+	lost := OffsetStats{Topic: k.Topic, Partition: k.Partition, Offset: m.offsets.Committed(k).Offset}
+	m.offsets.Write(k, nil, nil)
+	return lost
+}
+
+func (m *Machine) reportExpired(expired []GroupStats) {
+	if len(expired) > 0 && m.onExpiry != nil {
+		m.onExpiry(expired)
+	}
+}
+
+// overdue reports whether the retention of an offset has ended, and when.
+func (m *Machine) overdue(g shard.Group, k offsets.Key) (at int64, overdue bool) {
+	// A wall clock that jumps ahead makes nothing old, nor does one that was ahead when the broker began.
+	now := min(m.env.Now.Steady, m.env.Now.Earliest())
+	at, expires := m.expiry(g, k)
+	if !expires {
+		return 0, false
+	}
+
+	at -= m.datedAhead(g, k, now)
+	return at, now >= at
 }
 
 // idleOffset identifies an offset and the time from which its retention counts.
@@ -351,7 +375,7 @@ func (m *Machine) datedAhead(g shard.Group, k offsets.Key, now int64) int64 {
 	return start - m.future.Limit(idleOffset{k, start}, start, now, m.env.Now.Steady)
 }
 
-// expiry returns the wall time at which an offset expires if the group stays as it is.
+// expiry returns the wall time at which the retention of an offset ends if the group stays as it is.
 func (m *Machine) expiry(g shard.Group, k offsets.Key) (at int64, expires bool) {
 	if m.offsets.IsPending(k) || g.Subscribed(k.Topic) || m.cluster.awaits(k.Topic, k.Group) {
 		return 0, false

@@ -107,10 +107,15 @@ func (m *Machine) deleteGroup(id string) error {
 	return nil
 }
 
-// stats copies what the metrics show.
+// stats copies what the metrics show. It omits abandoned groups and topics, whose lag would raise alerts forever.
 func (m *Machine) stats() []GroupStats {
 	var out []GroupStats
 	for _, id := range m.sortedGroups() {
+		abandoned := m.abandoned(id)
+		if abandoned.Whole {
+			continue
+		}
+
 		found := m.find(id)
 		g := found.Summary()
 		s := GroupStats{
@@ -120,7 +125,7 @@ func (m *Machine) stats() []GroupStats {
 			s.Subscribed = slices.Sorted(found.Topics())
 		}
 		for _, k := range m.offsets.Keys(id, "") {
-			if o := m.offsets.Committed(k); o != nil {
+			if o := m.offsets.Committed(k); o != nil && !abandoned.has(k.Topic) {
 				s.Offsets = append(s.Offsets, OffsetStats{
 					Topic: k.Topic, Partition: k.Partition,
 					Offset: o.Offset, Committed: o.Committed, Metadata: o.Metadata,

@@ -37,6 +37,11 @@ type Config struct {
 	MaxGroupRecordBytes int   // limit of a group's record, unless Options.MaxMessageBytes is higher
 	MaxPendingPerGroup  int   // sluice.group.max.pending.members (KIP-394)
 	CommitTimeoutMs     int64 // offsets.commit.timeout.ms, for every answer
+
+	// KeepOffsets keeps an offset beyond OffsetRetentionMs while it decides what its group reads (abandoned.go).
+	KeepOffsets bool
+	// MaxAbandoned and MaxAbandonedBytes bound the groups that only KeepOffsets keeps, over all shards.
+	MaxAbandoned, MaxAbandonedBytes int
 }
 
 // DefaultConfig gives Kafka's defaults.
@@ -80,6 +85,10 @@ type Options struct {
 	LeaderEpoch func(kafkaproto.PartitionID) kafkaproto.LeaderEpoch
 	// Resume may change the offsets of starts for OffsetFetch, and then calls done. It must not block, and may be nil.
 	Resume func(starts []Start, done func())
+	// Bounds asks the leaders of partitions, and calls done within about a second. It must not block, and may be nil.
+	Bounds func(partitions []kafkaproto.PartitionID, done func(Bounds))
+	// Permanent reports whether an offset of a group, with its metadata, never counts as abandoned. It may be nil.
+	Permanent func(group, metadata string) bool
 	// MaxMessageBytes returns the current max.message.bytes of OffsetsTopic. It may be nil.
 	MaxMessageBytes func() int
 	// Refresh calls back when Topics knows all that was committed before the call; nil: it always does.
@@ -134,6 +143,7 @@ func New(o Options) *Service {
 			m.made, m.env.Charges.Ledger = s.Moment(), &s.ledger
 			m.env.Rebalances.Notify, m.onExpiry = o.OnRebalance, s.reportExpiry
 			m.checkTopics = func() { s.sweep(partition, m) }
+			m.withBounds = s.boundsFor(partition, m)
 			return m
 		},
 		CommitTimeout: units.Duration(o.Config.CommitTimeoutMs, time.Millisecond),

@@ -66,7 +66,8 @@ var summaries = [...]string{
 	Level13: "no clear text between nodes that serve TLS; three replicas for topics that were created before the third broker joined; " +
 		"partition counts in committed offsets; write times in snapshots; the order of a new producer's first batches; " +
 		"the names of a Kerberos account in delegation tokens and the authors of jobs; markers of backfills and of dropped replicas",
-	Level14: "a former leader forwards batches with acks=0; a delay for the deletions that follow from a removed setting",
+	Level14: "a former leader forwards batches with acks=0; a delay for the deletions that follow from a removed setting; " +
+		"coordinators ask leaders for the bounds of their logs",
 }
 
 // Newest returns the highest level that this release supports.

@@ -88,3 +88,12 @@ type ProgressQuery struct {
 	Group  string   `json:"group"`
 	Topics []string `json:"topics,omitempty"`
 }
+
+// AbandonedGroup is a group that has not used its offsets in some topics for a week or longer.
+type AbandonedGroup struct {
+	Group string `json:"group"`
+	// Whole means that the group has no members and no other offsets.
+	Whole bool `json:"whole,omitempty"`
+	// UnusedMs says for how long the group has not used each of these topics, by the coordinator's clock.
+	UnusedMs map[string]int64 `json:"unused_ms"`
+}

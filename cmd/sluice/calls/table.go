@@ -49,6 +49,8 @@ var (
 		Tag: 0x5210, Name: "list of decisions", Needs: describer,
 		Denial: Omit, DeniedField: func(l *DecisionList) *bool { return &l.Denied },
 	}
+	// Abandoned lists the groups with abandoned offsets that the broker coordinates.
+	Abandoned = Call[Empty, []AbandonedGroup]{Tag: 0x53D0, Name: "list of abandoned groups", Needs: anyone, Alone: true}
 	// Progress has the samples of all brokers for one group. The query has room for a few thousand topics.
 	Progress = Call[ProgressQuery, activity.Report]{
 		Tag: 0x51FB, Name: "progress report", Needs: describer, On: func(q ProgressQuery) acl.Resource { return acl.Group(q.Group) },

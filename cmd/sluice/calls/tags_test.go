@@ -65,6 +65,8 @@ func TestGoldenTags(t *testing.T) {
 	problem := health.Problem{Kind: "k", Severity: health.Error, Text: "t", Remedy: "r", Group: "g", Topics: []string{"a/0"}}
 	checkBytes(t, Problems.Tag, ProblemList{Problems: []health.Problem{problem}, Partial: true},
 		`51FA:`, `51FA:{"problems":[{"kind":"k","severity":"error","text":"t","remedy":"r","group":"g","topics":["a/0"]}],"partial":true}`)
+	checkBytes(t, Abandoned.Tag, []AbandonedGroup{{Group: "g", Whole: true, UnusedMs: map[string]int64{"t": 1}}},
+		`53D0:`, `53D0:[{"group":"g","whole":true,"unused_ms":{"t":1}}]`)
 	checkBytes(t, Obstacles.Tag, []string{"a"}, `5264:`, `5264:["a"]`)
 	checkBytes(t, Latency.Tag, LatencyReport{Denied: true}, `5347:`, `5347:{"latency":{"window_ms":0,"requests":0,"mean_ms":0,"p99_ms":0,"sync_ms":0,`+
 		`"replicas_ms":0,"quota_ms":0,"other_ms":0,"disk_syncs":0,"disk_sync_ms":0,"disk_slow":false},"denied":true}`)

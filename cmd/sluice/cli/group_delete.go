@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,18 +15,28 @@ import (
 
 func (e *env) groupDeleteCommand() *cobra.Command {
 	var yes, dryRun bool
+	var abandoned time.Duration
 	cmd := &cobra.Command{
-		Use:     "delete GROUP...",
+		Use:     "delete {GROUP... | --abandoned DURATION}",
 		Aliases: []string{"rm"},
 		Short:   "Delete groups and their committed offsets or share state",
 		Example: `  sluice group delete billing                # prompts for confirmation
   sluice group delete billing audit --yes
-  sluice group delete billing --dry-run      # preview only`,
-		Args:              e.minArgs(1, "a group id"),
+  sluice group delete billing --dry-run      # preview only
+  sluice group delete --abandoned 90d        # unused groups, and unused topics of other groups`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("abandoned") {
+				return checkAbandoned(abandoned, args)
+			}
+			return e.minArgs(1, "a group id")(cmd, args)
+		},
 		ValidArgsFunction: e.completeGroups,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			return e.admin(func(_ context.Context, c *client) error {
+				if abandoned > 0 {
+					return e.deleteAbandoned(c, abandoned, yes, dryRun)
+				}
 				what, names, failed := forNames(e, args, func(ctx context.Context, some []string) ([]string, error) { return groupLosses(ctx, c, some) })
 				if len(names) == 0 {
 					return failed
@@ -37,6 +48,7 @@ func (e *env) groupDeleteCommand() *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().DurationVar(&abandoned, "abandoned", 0, "delete the offsets that have been unused for this long, at least 7d")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
 	return cmd

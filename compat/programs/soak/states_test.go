@@ -167,13 +167,18 @@ func (c *agingCluster) groups() (all []state) {
 		offsets.AddOffset("kept", 0, 1, -1)
 		c.Eventually(func() error { return c.admin.CommitAllOffsets(c.ctx, group, offsets) }) // once the session has expired
 
-		all = append(all, state{"the group " + group, week, listed(group)}, state{"the offset of " + group, week, func() bool {
+		all = append(all, state{"the group " + group, forever, listed(group)}, state{"the offset of " + group, forever, func() bool {
 			fetched, err := c.admin.FetchOffsets(c.ctx, group)
 			c.Must(err)
 			return len(fetched) > 0
 		}})
 	}
-	return append(all, state{"a share group", forever, listed("share")})
+
+	c.Sluice("topic create trimmed -p 1")
+	c.Sluice("group seek passed --topic trimmed --to start")
+	c.produce("trimmed", "key", []byte("value"))
+	c.Sluice("topic trim trimmed --to end --yes")
+	return append(all, state{"a share group", forever, listed("share")}, state{"a group that the log start has passed", week, listed("passed")})
 }
 
 // joinAndVanish gives a consumer group and a streams group a member that sends one heartbeat.

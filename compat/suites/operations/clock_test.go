@@ -21,7 +21,7 @@ const month = 30 * 24 * time.Hour
 func clockSite(t *testing.T, brokers int) *rig {
 	t.Helper()
 	return emptySite(t, brokers, noBalancer, "log.retention.check.interval.ms=1000", "offsets.retention.check.interval.ms=1000",
-		"offsets.topic.num.partitions=1")
+		"offsets.topic.num.partitions=1", "offsets.retention.minutes=10080") // Time alone expires offsets only if that is set.
 }
 
 func (s *rig) leadAll(broker int, topics ...string) {

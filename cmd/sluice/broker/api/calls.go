@@ -18,6 +18,7 @@ var callHandlers = []callHandler{
 	handleCall(calls.Traffic, (*Broker).trafficReport, callLists, withPeers),
 	handleCall(calls.Self, (*Broker).selfReport, callImmediate, withNode),
 	handleCall(calls.Uses, (*Broker).clientHistory, callLists, onAnyBroker),
+	handleCall(calls.Abandoned, (*Broker).abandonedGroups, callLists, withGroups),
 	handleCall(calls.RegistryURL, (*Broker).registryText, callImmediate, withRegistryURL),
 	handleCall(calls.Controllers, (*Broker).dedicatedControllers, callImmediate, onAnyBroker),
 	handleCall(calls.ReplicaCounts, (*Broker).replicaCounts, callImmediate, onAnyBroker),
@@ -31,6 +32,7 @@ var callHandlers = []callHandler{
 
 func onAnyBroker(*Request) bool       { return true }
 func withNode(r *Request) bool        { return r.broker.Node != nil }
+func withGroups(r *Request) bool      { return r.broker.Groups != nil }
 func withPeers(r *Request) bool       { return r.broker.Peers != nil }
 func withRegistryURL(r *Request) bool { return r.broker.registryURL(r.Conn) != "" }
 

@@ -54,6 +54,7 @@ var releasedCalls = []releasedCall{
 	{name: "Obstacles", tag: 0x5264},
 	{name: "Decisions", tag: 0x5210},
 	{name: "Progress", tag: 0x51FB, query: `{"group":"g"}`, limit: 256 << 10},
+	{name: "Abandoned", tag: 0x53D0},
 }
 
 // callCombinations begins with the one that Sluice's clients send. The others show which call wins.

@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/acked"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/positions"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/finished"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -60,6 +62,8 @@ func openGroups(b *Broker) shardedService {
 		MaxMessageBytes: group.MaxMessageBytesOf(b.Controller.Image, b.o.Config),
 		LeaderEpoch:     b.leaderEpoch,
 		Resume:          func(all []group.Start, done func()) { host.Find[*acked.Retention](&b.parts).Resume(all, done) },
+		Bounds:          b.logBounds,
+		Permanent:       finished.IsProgress,
 		Refresh:         b.Controller.Refresh,
 		Jobs:            b.Store.Jobs(),
 		OnRebalance:     b.API.Rebalancing,
@@ -173,6 +177,10 @@ func (b *Broker) leaderEpoch(id kafkaproto.PartitionID) kafkaproto.LeaderEpoch {
 		return epoch
 	}
 	return kafkaproto.NoEpoch
+}
+
+func (b *Broker) logBounds(partitions []kafkaproto.PartitionID, done func(group.Bounds)) {
+	host.Find[*positions.Service](&b.parts).Bounds(partitions, done)
 }
 
 // shardLogs returns the function that opens the log of each shard of a coordinator.

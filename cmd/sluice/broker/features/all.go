@@ -6,6 +6,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/heal"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/objects"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/features/positions"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/removals"
@@ -21,6 +22,7 @@ var All = []host.Feature{
 	heal.Feature,
 	registry.Feature,
 	acked.Feature,
+	positions.Feature,
 	changelog.Feature,
 	mirror.Feature,
 	objects.Backups,

@@ -52,7 +52,7 @@ func (c *collector) warnOfExpiry(expired []group.GroupStats) {
 		if len(offsets) > 0 {
 			c.Broker.Log.Warn("offsets expired with unread records; a consumer now starts where its auto.offset.reset says",
 				"group", fmt.Sprintf("%.255s", g.Group), "unread", records, "unavailable_partitions", unknown, "offsets", wording.SomeOf(offsets),
-				"remedy", "run sluice group seek before the consumers start, and consider a higher offsets.retention.minutes")
+				"remedy", "run sluice group seek before the consumers start, and see sluice docs reference/groups-and-transactions for the rules of expiry")
 		}
 	}
 }

@@ -34,6 +34,24 @@ func (s *Store) HasTopic(group, topic string) bool {
 	return s.topic(Key{Group: group, Topic: topic}) != nil
 }
 
+// Topics returns the topics in which a group has committed or pending offsets, in ascending order.
+func (s *Store) Topics(group string) (names []string) {
+	if g := s.groups[group]; g != nil {
+		for _, t := range g.topics {
+			names = append(names, t.name)
+		}
+	}
+	return names
+}
+
+// Bytes estimates the heap of a group's offsets in a topic.
+func (s *Store) Bytes(group, topic string) int {
+	if t := s.topic(Key{Group: group, Topic: topic}); t != nil {
+		return t.bytes
+	}
+	return 0
+}
+
 // KnownPartitions returns the highest Value.Partitions of a group's committed offsets in a topic.
 func (s *Store) KnownPartitions(group, topic string, id kafkaproto.TopicID) int32 {
 	t := s.topic(Key{Group: group, Topic: topic})
