@@ -165,7 +165,7 @@ func (m *Machine) passed(group, topic string, bounds Bounds) bool {
 	id, _, _ := m.env.Topics().Topic(topic)
 	for _, k := range m.offsets.Keys(group, topic) {
 		log, known := bounds[kafkaproto.PartitionID{Topic: id, Partition: k.Partition}]
-		if !known || m.offsets.Committed(k).Offset >= log.Start {
+		if o := m.offsets.Committed(k); !known || o.Start || o.Offset >= log.Start {
 			return false
 		}
 	}

@@ -21,6 +21,9 @@ import (
 //	the topic grows to 4                 OffsetFetch returns offset 0 for partitions 2 and 3, and writes nothing
 //	any commit in that topic             also stores offset 0 for partitions 2 and 3, and the count 4
 //
+// All partitions of a topic that was created while the group had members count as added (creations.go). The offset 0 stands for
+// the log start until a member has the partition (starts.go).
+//
 // A group that never had members gives no evidence, so tools and consumers that assign partitions themselves are unaffected.
 
 // offerMs is how long a group without commits in a topic is given offset 0, from the first time. It covers the rebalances
@@ -41,14 +44,14 @@ type sightings map[string]map[string]*sighting
 
 // growth describes the partitions that were added to a topic that a group reads.
 type growth struct {
-	// Those from known to before count were added. known is 0 if the group is not known to read the topic.
+	// Those from known to before count were added. count is 0 if the group is not known to read the topic.
 	known, count int32
 	// seen is the evidence, unless that is stored.
 	seen *sighting
 }
 
 func (g growth) added(partition int32) bool {
-	return g.known > 0 && g.known <= partition && partition < g.count
+	return g.known <= partition && partition < g.count
 }
 
 func (m *Machine) subscribed(group, topic string) bool {
@@ -78,6 +81,9 @@ func (m *Machine) growthOf(group, topic string, id kafkaproto.TopicID) growth {
 	seen := m.sighted[group][topic]
 	if seen == nil || seen.topic != id {
 		seen = &sighting{topic: id, partitions: count}
+		if m.claimCreation(group, topic, id) {
+			seen.partitions = 0
+		}
 		if m.sighted[group] == nil {
 			m.sighted[group] = make(map[string]*sighting)
 		}
@@ -94,11 +100,17 @@ func (m *Machine) recheckSightings(group string) {
 	if n := len(m.recheck); n == 0 || m.recheck[n-1] != group {
 		m.recheck = append(m.recheck, group)
 	}
+	if m.withBounds != nil && m.consumes(group) {
+		m.survey.request(group)
+	}
 }
 
 // updateSightings follows the subscriptions of the groups in recheck.
 func (m *Machine) updateSightings() {
+	m.recheckCreations()
 	for _, group := range m.recheck {
+		m.creations.setRunning(group, m.consumes(group))
+		m.forgetLeftStarts(group)
 		maps.DeleteFunc(m.sighted[group], func(topic string, _ *sighting) bool { return !m.subscribed(group, topic) })
 		if len(m.sighted[group]) == 0 {
 			delete(m.sighted, group)
@@ -113,13 +125,14 @@ func (m *Machine) updateSightings() {
 		}
 	}
 	m.recheck = nil
+	m.startSurvey()
 }
 
 // startAdded gives offset 0 to the added partitions that have no committed offset.
 func (m *Machine) startAdded(group string, t *fetchedTopic) {
 	g := m.growthOf(group, t.topic, t.topicID)
 	unknown := func(o fetchedOffset) bool { return o.partition >= g.count }
-	if g.known > 0 && slices.ContainsFunc(t.partitions, unknown) { // the group's leader may have newer metadata
+	if g.count > 0 && slices.ContainsFunc(t.partitions, unknown) { // the group's leader may have newer metadata
 		g.count = max(g.count, m.classic.AssignedPartitions(group, t.topic))
 	}
 
@@ -127,6 +140,9 @@ func (m *Machine) startAdded(group string, t *fetchedTopic) {
 		o := &t.partitions[i]
 		if o.code == 0 && g.added(o.partition) && !m.committedIn(group, t.topic, t.topicID, o.partition) {
 			o.offset = 0
+			if m.cluster.givesStart(t.topic, group) {
+				o.start = atLogStart
+			}
 		}
 	}
 	if g.seen != nil && max(g.known, g.seen.offeredTo) < g.count {
@@ -137,14 +153,18 @@ func (m *Machine) startAdded(group string, t *fetchedTopic) {
 // noteOffer starts offerMs once members have the added partitions. A classic group may take minutes to find them, and
 // until then only monitoring asks for their offsets.
 func (m *Machine) noteOffer(group, topic string, g growth) {
-	assigned := g.count
-	if m.classic.Group(group) != nil {
-		assigned = min(assigned, m.classic.AssignedPartitions(group, topic))
-	}
-	if assigned > g.seen.offeredTo {
+	if assigned := m.assignedPartitions(group, topic, g); assigned > g.seen.offeredTo {
 		g.seen.offeredTo = assigned
 		g.seen.offeredAt = m.env.Now.Steady
 	}
+}
+
+// assignedPartitions returns how many partitions of a subscribed topic the members know.
+func (m *Machine) assignedPartitions(group, topic string, g growth) int32 {
+	if m.classic.Group(group) != nil {
+		return min(g.count, m.classic.AssignedPartitions(group, topic))
+	}
+	return g.count
 }
 
 // unstarted lists the added partitions that have no committed offset.
@@ -169,10 +189,12 @@ func (m *Machine) storeAdded(group, topic string, id kafkaproto.TopicID) (count 
 		return count
 	}
 
+	marked := m.cluster.o.Image().FeatureLevel() >= feature.Level14 && m.cluster.givesStart(topic, group)
 	for _, p := range m.unstarted(group, topic, id) {
 		key := offsets.Key{Group: group, Topic: topic, Partition: p}
 		if !m.offsets.IsPending(key) { // a later record would take precedence over the transaction's
 			start := offsets.Value{Epoch: kafkaproto.NoEpoch, Committed: m.env.Now.Wall, Expires: -1, TopicID: id, Partitions: count}
+			start.Start = marked
 			m.offsets.Write(key, &start, nil)
 		}
 	}

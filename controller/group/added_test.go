@@ -197,6 +197,15 @@ var growthCases = map[string]func(r *growingRig){
 		r.commit(0, 7)
 		r.execute(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "t"}}})
 		r.createTopic("t", 6)
+		r.want(0, 0, 0, -1) // as any topic that is created under a running group
+	},
+	"topic created again while stopped": func(r *growingRig) {
+		r.start()
+		r.commit(0, 7)
+		r.stop()
+		r.execute(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "t"}}})
+		r.createTopic("t", 6)
+		r.start()
 		r.want(-1, -1, -1)
 	},
 	"offset deleted": func(r *growingRig) {

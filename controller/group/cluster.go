@@ -94,3 +94,14 @@ func (s *Service) enabled(name string) error {
 func (c cluster) permanent(group, metadata string) bool {
 	return c.o.Permanent != nil && c.o.Permanent(group, metadata)
 }
+
+// givesStart reports whether the bounds of a topic's logs may decide where a group starts. A mirror and a restore fill an
+// empty log with old records and bring their own offsets, and acked retention has its own rule (resume.go).
+func (c cluster) givesStart(topic, group string) bool {
+	img := c.o.Image()
+	t := img.Topic(topic)
+	if t == nil || img.Restoring() || img.Seeding(t) {
+		return false
+	}
+	return img.Mirrored(img.Source(t).Name) == nil && !c.awaits(topic, group)
+}

@@ -27,9 +27,11 @@
 //	    assignment.
 //	C7  A request that is rejected for its member ID, instance ID, generation or epoch changes no response,
 //	    record or deadline of the group's members.
-//	C8  A partition that was added to a topic that a group reads has offset 0 until the group commits another (added.go).
+//	C8  A partition that was added to a topic that a group reads begins at its log start until the group commits (added.go).
 //	C9  With Config.KeepOffsets, an offset expires only after the log start has passed it, or when its group is beyond the
 //	    limit of abandoned groups (abandoned.go).
+//	C10 The coordinator gives a group a start only in a partition that was empty, or did not exist, while the group
+//	    read it or had members (starts.go, creations.go). It never changes an offset that a client has committed.
 //
 // Goroutines: the runtime's workers, and one that creates __consumer_offsets while somebody waits
 // for it; Service.Close waits for both.

@@ -20,12 +20,15 @@ type Machine struct {
 	cluster cluster
 	env     shard.Env
 	protocols
-	offsets *offsets.Store
-	sighted sightings
-	recheck []string    // groups whose subscriptions the step may have changed
-	cleanup shard.Timer // the next check for expired offsets
-	sweep   shard.Timer // the next sweepCharges
-	future  clock.Future[idleOffset]
+	offsets   *offsets.Store
+	sighted   sightings
+	creations creations
+	noted     notedStarts
+	survey    survey
+	recheck   []string    // groups whose subscriptions the step may have changed
+	cleanup   shard.Timer // the next check for expired offsets
+	sweep     shard.Timer // the next sweepCharges
+	future    clock.Future[idleOffset]
 	// onExpiry receives the offsets that a check has deleted. It may be nil.
 	onExpiry func([]GroupStats)
 	// checkTopics looks for offsets of deleted topics. It may be nil.
@@ -54,12 +57,14 @@ func newMachine(cfg Config, c cluster) *Machine {
 	m.addProtocols()
 	m.cleanup.Fire = func(*shard.Env) { m.cleanUp() }
 	m.sweep.Fire = m.sweepCharges
+	m.survey.retry.Fire = func(*shard.Env) { m.survey.repeat() }
 	return m
 }
 
 // Step implements coord.Machine.
 func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effects[any]) {
 	m.env.Now, m.env.Out = now, e
+	m.followImage()
 	m.resolveConflicts()
 	switch in := in.(type) {
 	case stepInput:
@@ -92,6 +97,7 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 // Tick implements coord.Machine.
 func (m *Machine) Tick(now coord.Now, e *coord.Effects[any]) {
 	m.env.Now, m.env.Out = now, e
+	m.followImage()
 	m.resolveConflicts()
 	m.env.Rebalances.Late = m.Deadline() < now.Steady-pausedMs
 	for t := m.env.Timers.Due(now.Steady); t != nil; t = m.env.Timers.Due(now.Steady) {
@@ -136,7 +142,10 @@ func (m *Machine) Loaded(now coord.Now) {
 		p.Loaded()
 	}
 	m.findConflicts()
-	m.recheck = m.sortedGroups()
+	m.followImage()
+	for _, id := range m.sortedGroups() {
+		m.recheckSightings(id)
+	}
 	m.updateSightings()
 	m.releaseCharges(m.allAbandoned())
 	m.sweepCharges(&m.env)

@@ -63,6 +63,7 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 	codes := make([]int16, len(in.partitions))
 	var counted string // the topic that has count partitions
 	var count int32
+	mayBegin := !in.seek // The commit may be the first that shows that the group commits.
 	for i := range in.partitions {
 		p := &in.partitions[i]
 		if javaLen(p.Metadata) > m.cfg.MaxMetadataBytes || len(p.Metadata) > wire.MaxString {
@@ -75,6 +76,10 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 		}
 		if codes[i] = kafkaproto.Code(m.offsets.Charge(user, key, p.Metadata, in.producer)); codes[i] != 0 {
 			continue
+		}
+		if mayBegin && !m.offsets.HasTopic(in.group, p.Topic) && m.subscribed(in.group, p.Topic) {
+			mayBegin = false
+			m.storeStarts(in.group)
 		}
 		if p.Topic != counted {
 			counted, count = p.Topic, m.storeAdded(in.group, p.Topic, p.TopicID)
@@ -174,6 +179,7 @@ type fetchedOffset struct {
 	mirrored  bool
 
 	proof, intactThrough kafkaproto.LeaderEpoch
+	start                startKind
 }
 
 func (m *Machine) fetch(to coord.Ticket, in *fetchInput) {
@@ -195,6 +201,7 @@ func (m *Machine) fetch(to coord.Ticket, in *fetchInput) {
 			out[i].partitions[j] = m.fetchOne(in, t, p)
 		}
 		m.startAdded(in.group, &out[i])
+		m.offerNoted(in.group, &out[i])
 	}
 	m.env.Out.ReplyCurrent(to, out)
 }
@@ -231,7 +238,11 @@ func (m *Machine) fetchOne(in *fetchInput, t *fetchTopic, p int32) fetchedOffset
 	if o == nil || !o.BelongsTo(t.topicID) {
 		return none
 	}
-	return fetchedOffset{p, o.Offset, o.Epoch, o.Metadata, 0, o.Mirrored, storedProof(o), o.IntactThrough}
+	found := fetchedOffset{p, o.Offset, o.Epoch, o.Metadata, 0, o.Mirrored, storedProof(o), o.IntactThrough, notAStart}
+	if o.Start {
+		found.start = atLogStart
+	}
+	return found
 }
 
 // deleteOffsetsInput is an OffsetDelete of partitions that exist. The answer is a []int16 with one
@@ -258,6 +269,7 @@ func (m *Machine) deleteOffsets(to coord.Ticket, in *deleteOffsetsInput) {
 		subscribed, count := g.Subscribed(t.topic), int32(0)
 		if !subscribed {
 			count = m.storeAdded(in.group, t.topic, t.topicID)
+			m.noted.forget(in.group, t.topic)
 		}
 		for _, p := range t.partitions {
 			if subscribed {
@@ -327,6 +339,8 @@ func (m *Machine) cleanUp() {
 	// The finalization may have found this partition without a coordinator.
 	m.countEarlierCommits()
 	m.recheck = slices.AppendSeq(m.recheck, maps.Keys(m.sighted)) // a group can end without a record
+	m.recheck = slices.AppendSeq(m.recheck, maps.Keys(m.noted))
+	m.creations.expire(m.env.Now.Steady)
 	m.reportExpired(expired)
 	if m.checkTopics != nil {
 		m.checkTopics()

@@ -104,6 +104,8 @@ func (m *Machine) deleteGroup(id string) error {
 		m.offsets.Write(k, nil, nil)
 	}
 	g.Delete()
+	delete(m.noted, id)
+	delete(m.creations.runs, id)
 	return nil
 }
 

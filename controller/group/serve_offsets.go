@@ -226,9 +226,11 @@ func (s *Service) fetchGroup(
 			return
 		}
 		found, proofs := out.([]fetchedTopic), hasProofTag(&g.UnknownTags)
-		s.resumeListed(g.Group, found, proofs || g.Topics == nil, func() {
-			resp.Topics = append(offsetTopics(found, req.Version, proofs), unknown...)
-			reply(resp)
+		s.resolveStarts(found, func() {
+			s.resumeListed(g.Group, found, proofs || g.Topics == nil, func() {
+				resp.Topics = append(offsetTopics(found, req.Version, proofs), unknown...)
+				reply(resp)
+			})
 		})
 	})
 }

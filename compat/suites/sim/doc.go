@@ -61,6 +61,7 @@
 //	commands      setting changes are linearizable
 //	busy          an idle controller waits
 //	offsets       offset commits and fetches are linearizable
+//	starts        a group that commits gets and keeps the start of an empty partition, no start skips a record, and other groups get none
 //	atomic        a transaction is committed once in all its partitions or in none, as reported to its producer
 //	prepared      a prepared transaction can always be completed
 //	view          a view's consumer receives every retained match, and is reset only if it missed one

@@ -31,7 +31,7 @@ func (w *World) membership(self kafkaproto.NodeID) quorum.Membership {
 	if w.hasPairs() {
 		level = max(level, feature.Level5)
 	}
-	if w.hasBucket() || w.hasOutage() || w.hasControllers() {
+	if w.hasBucket() || w.hasOutage() || w.hasControllers() || w.hasStarts() {
 		level = feature.Newest()
 	}
 	m := quorum.Membership{Identity: quorum.Identity{ClusterID: kafkaproto.TopicID{9, 6: 0x40, 8: 0x80}.String(), NodeID: self}}

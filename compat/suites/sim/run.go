@@ -38,6 +38,7 @@ func (w *World) Run(steps int) {
 		w.bucket.drain()
 	}
 	w.available()
+	w.starters.finish()
 	w.check.final()
 	w.check.atomic()
 	for _, c := range w.viewers {
@@ -83,6 +84,7 @@ func (w *World) Step() {
 	if w.groups != nil && w.chance(m.Produce) {
 		w.groups.step()
 	}
+	w.starters.step()
 	for _, t := range w.producers {
 		if w.chance(m.Produce) {
 			t.step()

@@ -42,7 +42,8 @@ type World struct {
 	healing   bool
 	slow      kafkaproto.NodeID // whose packets take long; 0: nobody's
 	history   []string
-	groups    *groups      // nil: none
+	groups    *groups // nil: none
+	starters  starters
 	queue     *queue       // nil: none
 	bucket    *objectStore // nil: none
 	admins    *admins
@@ -234,13 +235,16 @@ func New(t testing.TB, seed uint64) *World {
 	}
 	w.balancing = !w.scripted() && !w.hasBucket() && !w.hasOutage() && w.chance(500)
 	w.viewers = []*viewConsumer{{w: w, source: source}, {w: w, source: source, readCommitted: true}}
-	if seed/uint64(len(Moods))%2 == 0 {
+	if seed/uint64(len(Moods))%2 == 0 || w.hasStarts() {
 		w.groups = newGroups(w, w.addInternal(group.OffsetsTopic))
 	} else {
 		state := w.addInternal(coordinator.StateTopic)
 		for _, id := range []string{"alpha", "beta"} {
 			w.producers = append(w.producers, &txnProducer{w: w, id: id, state: state, producer: coordinator.None})
 		}
+	}
+	if w.hasStarts() {
+		w.starters = newStarters(w)
 	}
 	if w.hasBucket() {
 		w.addBucket()

@@ -205,6 +205,7 @@ func (s *scrape) checkGroups(firstMs, before, after int64) {
 		record      int64 // the first unread one in partition 0, -1 without lag
 	}{
 		{"live", 0, 4, 6, 4}, {"live", 1, 5, 0, -1},
+		{"live", 2, 0, 0, -1},                           // the start of an empty partition
 		{"gone", 0, 0, 10, 2},                           // the log starts at 2
 		{"ahead", 1, 90, 0, -1}, {"ahead", 2, 0, 0, -1}, // never negative
 	} {
@@ -221,7 +222,7 @@ func (s *scrape) checkGroups(firstMs, before, after int64) {
 			s.t.Errorf("%s is %d ms behind, want %d to %d", at, ms, before-ts, after-ts)
 		}
 	}
-	s.wantNone(`kafka_consumergroup_lag{consumergroup="live",partition="2",topic="orders"}`)
+	s.wantNone(`kafka_consumergroup_lag{consumergroup="gone",partition="2",topic="orders"}`)
 	s.want(`kafka_consumergroup_lag_sum{consumergroup="live",topic="orders"}`, 6)
 	s.want(`kafka_consumergroup_lag_sum{consumergroup="ahead",topic="orders"}`, 0)
 	s.want(`kafka_consumergroup_current_offset_sum{consumergroup="live",topic="orders"}`, 9)

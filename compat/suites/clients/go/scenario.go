@@ -47,6 +47,7 @@ func (s *scenario) run() {
 	if g, ok := s.client.(grower); ok {
 		for protocol, client := range g.FromEnd() {
 			s.try("group: added partitions, "+protocol, func(ctx context.Context) error { return s.added(ctx, protocol, client) })
+			s.try("group: a quiet partition, "+protocol, func(ctx context.Context) error { return s.quiet(ctx, protocol, client) })
 		}
 	}
 	s.try("committed offsets outlive kill -9 and a restart", s.committed)

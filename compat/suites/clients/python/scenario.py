@@ -150,6 +150,7 @@ class Scenario:
         if self.has("latest"):
             for strategy in ["range", "kip848-uniform"]:
                 self.attempt(f"group, {strategy}: added partitions", self.added, strategy)
+                self.attempt(f"group, {strategy}: a quiet partition", self.quiet, strategy)
         if self.has("share"):
             self.attempt("share group: accept, release and reject survive kill -9", self.client.share, self)
         if self.has("static"):
@@ -504,6 +505,24 @@ class Scenario:
             eventually(20, received, 10, member)
         finally:
             member.leave()
+
+    def quiet(self, strategy):
+        """A group that starts at the end continues in the partitions that were empty, and reads no older record of another."""
+        topic = group = self.topic(f"quiet-{strategy}")
+        self.client.create(topic, 3)
+        self.client.produce(topic, numbered(100, 1, partition=1))
+        for partition in [0, 2]:
+            if partition == 2:
+                self.client.produce(topic, numbered(0, 5, partition=2))
+            member = self.client.join(group, topic, strategy, reset="latest")
+            try:
+                eventually(15, lambda: same("partitions", member.assigned, [0, 1, 2]))
+                if partition == 0:
+                    time.sleep(2)  # librdkafka asks for the end some time after the assignment.
+                    self.client.produce(topic, numbered(0, 5, partition=0))
+                eventually(20, received, 5, member)
+            finally:
+                member.leave()
 
     def committed(self):
         """A group goes on where it stopped, whatever happened to the broker in between."""

@@ -24,7 +24,7 @@ func (s *Store) Keys(id, topic string) []Key {
 // Committed returns a copy of a committed offset, or nil.
 func (s *Store) Committed(k Key) *Value {
 	if o, _ := s.topic(k).find(k.Partition); o != nil {
-		return &Value{o.offset, o.epoch, o.metadata, o.committed, o.expires, o.topicID, o.mirrored, o.proof, o.intact, o.partitions}
+		return &Value{o.offset, o.epoch, o.metadata, o.committed, o.expires, o.topicID, o.mirrored, o.proof, o.intact, o.partitions, o.start}
 	}
 	return nil
 }

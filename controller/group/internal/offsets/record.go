@@ -41,6 +41,9 @@ const intactHeader = "intact.through"
 // partitionsHeader is the key of the record header that holds Value.Partitions as an int32 (feature level 13).
 const partitionsHeader = "partitions"
 
+// startHeader is the key of the empty record header of Value.Start (feature level 14).
+const startHeader = "start"
+
 // Key names a committed offset.
 type Key struct {
 	Group     string
@@ -65,6 +68,8 @@ type Value struct {
 	IntactThrough kafkaproto.LeaderEpoch
 	// Partitions is the topic's partition count at the commit, or 0 unless members of the group have subscribed to it.
 	Partitions int32
+	// Start marks an offset that the coordinator has stored before a member had the partition. It stands for the log start.
+	Start bool
 }
 
 // AppendKey encodes a key.

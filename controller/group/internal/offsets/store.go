@@ -52,6 +52,7 @@ func (s *Store) Apply(r *coord.Record) error {
 		v.TopicID = id
 	}
 	v.Mirrored = slices.ContainsFunc(r.Headers, func(h batch.RecordHeader) bool { return h.Key == mirroredHeader })
+	v.Start = slices.ContainsFunc(r.Headers, func(h batch.RecordHeader) bool { return h.Key == startHeader })
 	for _, h := range r.Headers {
 		if h.Key == leaderEpochHeader && len(h.Value) == 4 {
 			v.Proof = kafkaproto.LeaderEpoch(binary.BigEndian.Uint32(h.Value))
@@ -93,6 +94,12 @@ func (s *Store) Charge(u *usage.User, k Key, metadata string, p *coord.Producer)
 		}
 	}
 	return err
+}
+
+// Reserve admits n more offsets without metadata in a topic. The caller must write at least one.
+func (s *Store) Reserve(u *usage.User, group, topic string, n int) error {
+	k := Key{Group: group, Topic: topic}
+	return s.env.Charges.ChargeTotal(u, usage.Offset, k.thing(), s.Bytes(group, topic)+n*size(""), false, false)
 }
 
 // bytesWith returns at least what the topic of k takes once k has this metadata, and the committed offset of k or nil.
@@ -273,6 +280,9 @@ func (s *Store) Write(k Key, v *Value, p *coord.Producer) {
 		}
 		if v.Mirrored {
 			r.Headers = append(r.Headers, batch.RecordHeader{Key: mirroredHeader})
+		}
+		if v.Start {
+			r.Headers = append(r.Headers, batch.RecordHeader{Key: startHeader})
 		}
 		if v.Proof > 0 {
 			r.Headers = append(r.Headers, batch.RecordHeader{Key: leaderEpochHeader, Value: binary.BigEndian.AppendUint32(nil, uint32(v.Proof))})

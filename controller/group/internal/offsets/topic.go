@@ -32,6 +32,7 @@ type shared struct {
 	expires  int64
 	topicID  kafkaproto.TopicID
 	mirrored bool
+	start    bool
 
 	partitions int32
 }
@@ -86,7 +87,7 @@ func (t *topic) put(partition int32, o *offset) {
 		}
 		t.offsets = slices.Insert(t.offsets, i, stored{})
 	}
-	rest := &shared{o.Metadata, o.Expires, o.TopicID, o.Mirrored, o.Partitions}
+	rest := &shared{o.Metadata, o.Expires, o.TopicID, o.Mirrored, o.Start, o.Partitions}
 	for _, near := range t.offsets[max(0, i-1):min(i+2, len(t.offsets))] {
 		if near.shared != nil && *near.shared == *rest {
 			rest = near.shared

@@ -45,6 +45,7 @@ final class Members {
     that("group: commits with metadata, and what was never committed", this::commits);
     for (String protocol : List.of("classic", "consumer")) {
       that("group: added partitions, " + protocol, () -> added(protocol));
+      that("group: a quiet partition and a new topic, " + protocol, () -> quiet(protocol));
     }
   }
 
@@ -66,6 +67,27 @@ final class Members {
       soon("it reads what was added while it was stopped", 20, () -> restarted.values.equals(List.of("2")));
     }
     broker.admin.deleteConsumerGroups(List.of(topic)).all().get(); // GroupAdmin lists the groups by their type.
+  }
+
+  /** A group that starts at the end reads a topic that is created while it runs, and no older record of an existing one. */
+  private void quiet(String protocol) throws Exception {
+    String topic = "quiet-" + protocol;
+    String later = "later-" + protocol;
+    Object[] settings = {"group.id", topic, "group.protocol", protocol, "auto.offset.reset", "latest", "metadata.max.age.ms", 3000,
+        "allow.auto.create.topics", false};
+    broker.topic(topic, 2);
+    sendTo(topic, 0);
+    try (Member running = new Member(broker.consumer(settings), topic, later)) {
+      soon("it has the partitions", 15, () -> running.held.size() == 2);
+      broker.topic(later, 3);
+      sendTo(later, 2);
+      soon("it reads the new topic alone", 20, () -> running.values.equals(List.of("2")));
+    }
+    sendTo(topic, 1);
+    try (Member restarted = new Member(broker.consumer(settings), topic, later)) {
+      soon("it reads the quiet partition", 20, () -> restarted.values.equals(List.of("1")));
+    }
+    broker.admin.deleteConsumerGroups(List.of(topic)).all().get();
   }
 
   private void sendTo(String topic, int partition) throws Exception {

@@ -1,0 +1,303 @@
+package group
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/usage"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// starts requires what OffsetFetch returns for the first partitions of a topic.
+func (r *logRig) starts(topic string, want ...kafkaproto.Offset) {
+	r.Helper()
+	asked := fetchTopic{topic: topic, topicID: r.image.Topic(topic).ID}
+	for p := range want {
+		asked.partitions = append(asked.partitions, int32(p))
+	}
+	found := r.replies[r.submit(&fetchInput{group: "g", topics: []fetchTopic{asked}, epoch: -1})].([]fetchedTopic)
+
+	s := Service{o: Options{Bounds: func(partitions []kafkaproto.PartitionID, done func(Bounds)) { done(r.bounds(partitions)) }}}
+	var got []kafkaproto.Offset
+	s.resolveStarts(found, func() {
+		for _, o := range found[0].partitions {
+			got = append(got, o.offset)
+		}
+	})
+	if !slices.Equal(got, want) {
+		r.Fatalf("topic %s has the offsets %v, want %v", topic, got, want)
+	}
+}
+
+// write appends ten records to the first partitions of every topic.
+func (r *logRig) write(partitions int32) {
+	for p := range partitions {
+		r.logs[p] = LogBounds{Start: r.logs[p].Start, End: r.logs[p].End + 10}
+	}
+}
+
+func (r *logRig) subscribe(topics ...string) {
+	r.member.topics = topics
+	r.rebalance()
+}
+
+func (r *logRig) wait(seconds int) { r.pollFor(seconds, r.member) }
+
+// In startCases the group has just started. Partition 0 had older records, 1 had lost all of its 5, and the others had none.
+var startCases = map[string]func(r *logRig){
+	"a late first commit": func(r *logRig) {
+		r.starts("t", -1, -1, -1)
+		r.wait(3600)
+		r.write(4)
+		r.commit(2, 7)
+		r.stop()
+		r.failOver()
+		r.starts("t", -1, 5, 7, 0)
+	},
+	"never commits": func(r *logRig) {
+		written := len(r.machine.offsets.Keys("g", ""))
+		r.write(3)
+		r.stop()
+		r.start()
+		r.starts("t", -1, 5, 0, -1)
+		r.wait(30)
+		r.rebalance()
+		r.starts("t", -1, -1, -1, -1)
+		if r.machine.offsets.Has("g") || written > 0 {
+			r.Error("the group has offsets")
+		}
+	},
+	"a long stop without a commit": func(r *logRig) {
+		r.stop()
+		r.write(3)
+		r.advance(offerMs)
+		r.start()
+		r.commit(0, 7)
+		r.starts("t", 7, -1, -1, 0)
+	},
+	"a failover before the first commit": func(r *logRig) {
+		r.failOver()
+		r.write(4)
+		r.commit(0, 7)
+		r.starts("t", 7, 5, 0, 0)
+	},
+	"a leader is missing": func(r *logRig) {
+		r.leaderless = true
+		r.failOver()
+		r.commit(0, 7)
+		r.wait(600)
+		if r.starts("t", 7, -1); r.requests > 30 {
+			r.Errorf("the coordinator has asked %d times", r.requests)
+		}
+
+		r.leaderless = false
+		r.wait(62)
+		requests := r.requests
+		r.wait(1200)
+		if r.starts("t", 7, 5); r.requests > requests {
+			r.Error("the coordinator keeps asking")
+		}
+	},
+	"the result is lost": func(r *logRig) {
+		r.machine.withBounds = func([]kafkaproto.PartitionID, func(Bounds)) { r.prepare(r.machine) }
+		r.commit(0, 7)
+		r.grow(5)
+		r.rebalance()
+		r.logs[4] = LogBounds{3, 9}
+		r.starts("t", 7, 5, 0, 0, 0)
+	},
+	"a loss stays visible": func(r *logRig) {
+		r.commit(0, 7)
+		r.stop()
+		r.logs[0], r.logs[2] = LogBounds{8, 20}, LogBounds{8, 20}
+		r.start()
+		r.starts("t", 7, 5, 0)
+	},
+	"an aborted first commit": func(r *logRig) {
+		r.write(4)
+		producer := coord.Producer{ID: 1}
+		r.commitBy(&producer, 2, 9)
+		r.submit(&endTxnInput{marker: coord.Marker{Producer: producer}})
+		r.starts("t", -1, 5, 0)
+	},
+	"another topic of a group that commits": func(r *logRig) {
+		r.stop()
+		r.createTopic("u", 3)
+		r.start()
+		r.commit(0, 7)
+		r.subscribe("t", "u")
+		r.stop()
+		r.write(3)
+		r.failOver()
+		r.starts("u", -1, 5, 0)
+	},
+	"offsets deleted": func(r *logRig) {
+		r.stop()
+		r.commit(0, 7) // a tool's
+		r.write(4)
+		r.submit(&deleteOffsetsInput{group: "g", topics: r.topic(0, 1, 2, 3)})
+		r.start()
+		r.starts("t", -1, -1, -1)
+	},
+	"group deleted": func(r *logRig) {
+		r.stop()
+		r.write(4)
+		r.submit(replying(func(m *Machine) (bool, error) { return true, m.deleteGroup("g") }))
+		r.start()
+		r.starts("t", -1, -1, -1)
+	},
+	"an added partition has lost records": func(r *logRig) {
+		r.commit(0, 7)
+		r.stop()
+		r.grow(5)
+		r.logs[4] = LogBounds{10, 100}
+		r.starts("t", 7, 5, 0, 0, 10)
+		r.commit(0, 8) // a tool's, which stores the start
+		r.failOver()
+		r.logs[4] = LogBounds{20, 100}
+		r.starts("t", 8, 5, 0, 0, 20)
+
+		r.leaderless = true
+		r.starts("t", 8, 5, 0, 0, 0)
+		r.leaderless = false
+
+		r.start()
+		r.stop()
+		r.logs[4] = LogBounds{30, 100}
+		r.starts("t", 8, 5, 0, 0, 20)
+	},
+	"a missing topic is created": func(r *logRig) {
+		r.commit(0, 7)
+		r.subscribe("t", "u")
+		r.createTopic("u", 3)
+		r.wait(2) // A classic member has not found it.
+		r.stop()
+		r.failOver()
+		r.write(3)
+		r.starts("u", 0, 5, 0)
+	},
+	"a new topic is found after a restart": func(r *logRig) {
+		r.commit(0, 7)
+		r.createTopic("u", 3)
+		r.write(3)
+		r.wait(500)
+		r.stop()
+		r.start()
+		r.subscribe("t", "u")
+		r.failOver()
+		r.starts("u", 0, 5, 0)
+
+		r.stop()
+		r.submit(&deleteOffsetsInput{group: "g", topics: []fetchTopic{{topic: "u", topicID: r.image.Topic("u").ID, partitions: []int32{0, 1, 2}}}})
+		r.start()
+		r.subscribe("t", "u")
+		r.starts("u", -1, -1, -1)
+	},
+	"a new topic of a group that never commits": func(r *logRig) {
+		r.createTopic("u", 3)
+		r.write(3)
+		r.subscribe("t", "u")
+		r.starts("u", 0, 5, 0)
+		r.wait(62)
+		r.starts("u", -1, -1, -1)
+		r.stop()
+		r.start()
+		r.subscribe("t", "u")
+		r.starts("u", -1, -1, -1)
+	},
+	"a new topic is found too late": func(r *logRig) {
+		r.commit(0, 7)
+		r.createTopic("u", 3)
+		r.write(3)
+		r.wait(604)
+		r.subscribe("t", "u")
+		r.starts("u", -1, -1, -1)
+		r.stop()
+		r.advance(2 * newTopicMs)
+		if b := r.machine.creations; len(b.topics)+len(b.runs)+len(r.machine.noted) > 0 {
+			r.Errorf("state is left: %+v, %v", b, r.machine.noted)
+		}
+	},
+	"a topic is created while the group is stopped": func(r *logRig) {
+		r.commit(0, 7)
+		r.stop()
+		r.createTopic("u", 3)
+		r.write(3)
+		r.start()
+		r.subscribe("t", "u")
+		r.starts("u", -1, -1, -1)
+	},
+	"acked retention lists the group": func(r *logRig) {
+		r.commit(0, 7)
+		r.execute(meta.CreateTopics{Topics: []meta.NewTopic{{Name: "u", Partitions: 3, Replication: 1, Config: []meta.ConfigValue{
+			{Name: "retention.policy", Value: new("acked")}, {Name: "retention.acked.groups", Value: new("g")},
+		}}}})
+		r.subscribe("t", "u")
+		r.starts("u", -1, -1, -1)
+	},
+}
+
+func TestStarts(t *testing.T) {
+	for name, play := range startCases {
+		for _, protocol := range []shard.Type{shard.Classic, shard.Consumer} {
+			t.Run(name+"/"+string(protocol), func(t *testing.T) {
+				r := newLogRig(t, feature.Level14, protocol)
+				r.logs = map[int32]LogBounds{0: {0, 9}, 1: {5, 5}}
+				r.start()
+				play(r)
+			})
+		}
+	}
+}
+
+func TestPatternThatGainsAPermissionGetsNoStart(t *testing.T) {
+	r := newLogRig(t, feature.Level14, shard.Consumer)
+	r.createTopic("t2", 1)
+	r.write(1)
+	r.member = &testMember{protocol: shard.Consumer, id: "m", regex: "t.*", mayDescribe: func(topic string) bool { return topic != "t2" }}
+	r.wait(20)
+	r.commit(0, 7)
+
+	r.member.mayDescribe = nil
+	r.createTopic("t3", 1) // Any change of the metadata evaluates the pattern again, as one of ACLs does.
+	r.wait(20)
+	r.starts("t2", -1)
+	r.starts("t3", 0)
+}
+
+// An older release reads the start of an empty partition as an ordinary offset, and must find no mark.
+func TestStartsBeforeTheFinalization(t *testing.T) {
+	r := newLogRig(t, feature.Level13, shard.Classic)
+	r.start()
+	r.commit(0, 7)
+	r.stop()
+	r.grow(5)
+	r.commit(0, 8)
+	r.starts("t", 8, 0, 0, 0, 0)
+
+	for _, record := range r.log {
+		for _, h := range record.Headers {
+			if h.Key == "start" {
+				t.Fatal("a start is marked at level 13")
+			}
+		}
+	}
+}
+
+func TestStartsStayWithinTheLimitOfTheirUser(t *testing.T) {
+	r := newLogRig(t, feature.Level14, shard.Classic)
+	r.options.Settings = newShardRig(t, feature.Level14, map[string]string{"sluice.user.max.bytes": "4096"}).options.Settings
+	r.createTopic("wide", 100)
+	r.start()
+	r.must(r.machine.chargeGroup(&usage.User{Name: "User:a", Limit: 4096}, "g", 0))
+	r.subscribe("t", "wide")
+	r.commit(0, 7)
+
+	if topics := r.machine.offsets.Topics("g"); !slices.Equal(topics, []string{"t"}) || r.machine.env.Charges.Used("User:a", usage.Offset) == 0 {
+		t.Errorf("the group has offsets in %q, and its user is charged %d bytes", topics, r.machine.env.Charges.Used("User:a", usage.Offset))
+	}
+}
