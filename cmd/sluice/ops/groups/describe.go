@@ -32,6 +32,9 @@ type Detail struct {
 	Progress *Progress `json:"progress,omitempty"`
 	// Rebalances are set by Diagnose, newest first.
 	Rebalances []activity.Rebalance `json:"rebalances,omitempty"`
+
+	// listedBy has the topics whose acked retention lists the group.
+	listedBy map[string]bool
 }
 
 // Member is a member of a group.
@@ -100,7 +103,8 @@ func describe(ctx context.Context, c *ops.Client, names []string, now time.Time,
 		func() { alongside(plain) },
 	)
 	for i := range details {
-		details[i].Problems = withProblems[i].Problems
+		details[i].listedBy = withProblems[i].listedBy
+		details[i].Problems = append(withProblems[i].Problems, details[i].uncommittedProblems()...)
 	}
 	return details, nil
 }

@@ -123,6 +123,8 @@ func paceCause(g *Detail, p *pace) Cause {
 	case g.Lag == 0:
 	case Group{Name: g.Name}.Auxiliary():
 		return Cause{"stopped", "Dead letters are pending. Fix their cause, then run sluice redrive " + g.Partitions[0].Topic + "."}
+	case len(g.Members) == 0 && p.meanConsumed == 0 && slices.ContainsFunc(g.Problems, func(p Problem) bool { return p.Kind == NoOffset }):
+		return Cause{"stopped", "The group has no members, and its offsets do not advance. Set the missing offsets before you start a consumer."}
 	case len(g.Members) == 0 && p.meanConsumed == 0:
 		return Cause{"stopped", "The group has no members, and its offsets do not advance. Start a consumer."}
 	case slots > stoppedSlots:

@@ -27,9 +27,9 @@ import (
 
 const ackedGroupsKey = "retention.acked.groups"
 
-// Problem is a reason why a queue makes no progress, or why acked retention keeps its records.
+// Problem is a reason why a queue makes no progress, why acked retention keeps its records, or why a group may miss some.
 type Problem struct {
-	// Kind is one of those in docs/reference/health.md, or queues_unknown.
+	// Kind is one of those in docs/reference/health.md, queues_unknown or NoOffset.
 	Kind string `json:"kind"`
 	// Group is the group at fault, which for retention_blocked can differ from the described one.
 	Group      string   `json:"group"`
@@ -161,8 +161,14 @@ func addProblems(ctx context.Context, c *ops.Client, details []Detail) {
 	}
 	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
-	blockers := visibleBlockers(ctx, c, listedGroups(ctx, c, topics))
+	listed := listedGroups(ctx, c, topics)
+	blockers := visibleBlockers(ctx, c, listed)
 	for i, d := range details {
+		details[i].listedBy = make(map[string]bool)
+		for _, topic := range d.Topics() {
+			details[i].listedBy[topic] = slices.Contains(listed[topic], d.Name)
+		}
+
 		own := slices.DeleteFunc(slices.Clone(blockers), func(b groupadmin.Blocker) bool {
 			return !slices.ContainsFunc(d.Partitions, func(p Lag) bool { return p.Topic == b.Topic })
 		})
@@ -199,5 +205,8 @@ func explainMissing(ctx context.Context, c *ops.Client, found []groupadmin.Group
 
 // Stops reports whether the problem keeps a group from consuming.
 func (p Problem) Stops(group string) bool {
-	return p.Group == group && p.Kind != "retention_blocked" && p.Kind != "queues_unknown"
+	return p.Group == group && p.Kind != "retention_blocked" && p.Kind != "queues_unknown" && !p.IsRisk()
 }
+
+// IsRisk reports whether the problem is a loss of records that has not happened yet.
+func (p Problem) IsRisk() bool { return p.Kind == NoOffset }

@@ -123,7 +123,11 @@ func queueDetail(r *request) (*page, error) {
 
 func problemNotices(g *groups.Detail) (notices []block) {
 	for _, problem := range g.Problems {
-		notices = append(notices, notice{bad, sentence(problem.Text), sentence(problem.Remedy)})
+		severity := bad
+		if problem.IsRisk() {
+			severity = warn
+		}
+		notices = append(notices, notice{severity, sentence(problem.Text), sentence(problem.Remedy)})
 	}
 	return notices
 }
