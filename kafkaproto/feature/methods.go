@@ -43,6 +43,7 @@ var methodLevels = map[uint16]Level{
 	0x640: Level14, // offer of forwarded batches
 	0x641: Level14, // their stream
 	0x650: Level14, // the bounds of logs, for a group coordinator
+	0x651: Level14, // when retention overtakes a group
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the

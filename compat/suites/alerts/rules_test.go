@@ -103,7 +103,7 @@ func TestRecordedFaults(t *testing.T) {
 func TestEveryProblemAloneRaisesAnAlert(t *testing.T) {
 	t.Parallel()
 	risksRecords := strings.Fields(`disk_slow disk_filling no_fault_tolerance no_backup quorum_in_one_rack repair_lacks_space
-		storage_ephemeral zookeeper_ignored background_job_failing`)
+		storage_ephemeral zookeeper_ignored background_job_failing unread_expiring`)
 
 	// Each problem is in a job of its own, so this also shows that one cluster's alert holds back none of another.
 	var input []inputSeries

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -121,6 +122,8 @@ type Deadlines struct {
 	Group           string         `json:"group"`
 	OffsetsExpireMs int64          `json:"offsets_expire_ms,omitempty"`
 	Silent          []SilentMember `json:"silent,omitempty"`
+	// Losses are the warnings that retention will delete unread records. Each names the partitions of one topic.
+	Losses []health.Problem `json:"losses,omitempty"`
 }
 
 // SilentMember is a member that has sent no heartbeat for SilentMs, of a session timeout of TimeoutMs.
@@ -222,6 +225,11 @@ func (r *Report) AddRebalances(group string, more []Rebalance) {
 func (r *Report) Restrict(mayDescribe func(acl.Resource) bool) {
 	maps.DeleteFunc(r.Rebalances, func(group string, _ []Rebalance) bool { return !mayDescribe(acl.Group(group)) })
 	r.Deadlines = slices.DeleteFunc(r.Deadlines, func(d Deadlines) bool { return !mayDescribe(acl.Group(d.Group)) })
+	for i, d := range r.Deadlines {
+		r.Deadlines[i].Losses = slices.DeleteFunc(d.Losses, func(p health.Problem) bool {
+			return slices.ContainsFunc(p.Topics, func(name string) bool { return !mayDescribe(acl.Topic(health.TopicOf(name))) })
+		})
+	}
 	cluster := mayDescribe(acl.Cluster())
 	r.Throttles = slices.DeleteFunc(r.Throttles, func(t Throttle) bool { return !mayDescribe(acl.Group(t.Group)) })
 	for i, t := range r.Throttles {

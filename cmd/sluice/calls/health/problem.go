@@ -112,6 +112,9 @@ func Shorten(all []Problem) (short []Problem) {
 // RestoreRunning is the kind of a restore in progress. Every client may see it, because it explains missing topics.
 const RestoreRunning = "restore_running"
 
+// UnreadExpiring is the kind of the warning that retention will delete a group's unread records. The group's pages show it too.
+const UnreadExpiring = "unread_expiring"
+
 // For replaces the text and the remedy if the kind has fewer readers. The topics and the group remain,
 // except as Kind.HidesNames says.
 func (p Problem) For(readers Readers) Problem {

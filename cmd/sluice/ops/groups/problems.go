@@ -209,4 +209,4 @@ func (p Problem) Stops(group string) bool {
 }
 
 // IsRisk reports whether the problem is a loss of records that has not happened yet.
-func (p Problem) IsRisk() bool { return p.Kind == NoOffset }
+func (p Problem) IsRisk() bool { return p.Kind == NoOffset || p.Kind == health.UnreadExpiring }

@@ -56,6 +56,7 @@ func (g *Detail) Explain(report *activity.Report, now time.Time) {
 	g.Rebalances = report.Rebalances[g.Name]
 	p := paceOf(g, report)
 	d := deadlinesOf(report, g.Name)
+	g.Problems = append(g.Problems, stuckProblems(d.Losses)...)
 	p.churn, p.silence = constantRebalancing(g, now), silenceCause(g, d.Silent)
 	g.Progress = &Progress{
 		Cause: lagCause(g, &p), Consumed: p.meanConsumed, Produced: p.meanProduced, SampledMs: int64(p.samples) * activity.Interval.Milliseconds(),

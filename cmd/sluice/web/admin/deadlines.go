@@ -3,9 +3,11 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/group"
 )
@@ -17,10 +19,11 @@ func (c *collector) deadlines(name string) []activity.Deadlines {
 	reply := make(chan group.Deadlines, 1)
 	c.Groups.Deadlines(name, func(d group.Deadlines, _ error) { reply <- d })
 	d, _ := receive(ctx, reply)
-	if d.OffsetsMs == 0 && len(d.Silent) == 0 {
+	losses := slices.DeleteFunc(c.Broker.Features.Problems(), func(p health.Problem) bool { return p.Kind != health.UnreadExpiring || p.Group != name })
+	if d.OffsetsMs == 0 && len(d.Silent)+len(losses) == 0 {
 		return nil
 	}
-	out := activity.Deadlines{Group: name, OffsetsExpireMs: d.OffsetsMs}
+	out := activity.Deadlines{Group: name, OffsetsExpireMs: d.OffsetsMs, Losses: losses}
 	for _, m := range d.Silent[:min(len(d.Silent), activity.MaxSilent)] {
 		m.ID = fmt.Sprintf("%.*s", group.MaxMemberIDChars, m.ID)
 		m.ClientID, m.Host = fmt.Sprintf("%.200s", m.ClientID), strings.TrimPrefix(m.Host, "/")

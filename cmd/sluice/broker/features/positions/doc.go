@@ -1,7 +1,7 @@
 // Package positions compares the positions of consumer groups with their logs, which other brokers may lead. It gives the
-// group coordinator the bounds of logs.
+// group coordinator the bounds of logs, and warns before retention deletes records that a group has not read.
 //
 // Below feature level 14 a broker knows only the logs that it leads. The coordinator then keeps the other offsets.
 //
-// Goroutines: one task for each request of the coordinator, with one more for each leader.
+// Goroutines: the loop of the warning, and one task for each request of the coordinator. Both start one for each leader.
 package positions

@@ -4,8 +4,10 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/task"
@@ -21,12 +23,17 @@ var Feature = host.Feature{Name: "positions of groups", Start: start}
 // Service asks the leaders of partitions on behalf of this broker's groups, and responds to the other coordinators.
 type Service struct {
 	host.Quiet
-	env *host.Env
+	env      *host.Env
+	paces    paces // used only by the loop
+	problems atomic.Pointer[[]health.Problem]
 }
 
 func start(env *host.Env) host.Part {
 	s := &Service{env: env}
 	methodBounds.Handle(env.Peers, s.serveBounds)
+	methodLosses.Handle(env.Peers, s.serveLosses)
+	s.problems.Store(new([]health.Problem))
+	env.Tasks.Loop(s.round)(s.interval())
 	return s
 }
 

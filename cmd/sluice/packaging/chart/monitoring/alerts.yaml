@@ -259,7 +259,7 @@ groups:
         # These warnings put records at risk. A slow disk comes and goes with the load, so a short gap does not count.
         expr: >-
           max by (job, kind) (max_over_time(sluice_problems{severity="warning",
-          kind=~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing"}[3m])
+          kind=~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing|unread_expiring"}[3m])
           unless on (job, instance, kind) (
           sluice_problems{kind="disk_filling"}
           and on (job, instance) ALERTS{alertstate="firing", alertname=~"Sluice(DiskFull|DiskFilling)"}
@@ -324,7 +324,7 @@ groups:
       - alert: SluiceRisk
         expr: >-
           max by (job, kind) (sluice_problems{severity="warning",
-          kind!~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing"}
+          kind!~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing|unread_expiring"}
           unless on (job, instance, kind) (
           sluice_problems{kind="wal_disk_full"}
           and on (job, instance) ALERTS{alertstate="firing", alertname=~"Sluice(DiskFull|DiskFilling)"})) > 0

@@ -1,0 +1,87 @@
+package groups
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/rigs/bubble"
+	"github.com/sluicelog/sluice/compat/rigs/site"
+)
+
+func startWithRetention(t *testing.T, brokers int) *site.Site {
+	return site.Start(t, brokers, append(settings, "log.retention.check.interval.ms=2000")...)
+}
+
+func requireNoWarning(s *site.Site) {
+	s.T.Helper()
+	for _, f := range s.Health() {
+		if f.Kind == "unread_expiring" {
+			s.T.Fatalf("health warns: %+v", f)
+		}
+	}
+}
+
+func TestWarningOfTheAgeLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithRetention(t, 3)
+		s.Sluice("topic create t -p 3 -c retention.ms=600000")
+		s.Sluice("group seek stopped --topic t --to start")
+		for p := range 3 {
+			s.Sluice(fmt.Sprint("produce t -p ", p), "unread")
+		}
+		s.Sluice("group seek finished --topic t --to end")
+
+		producer := s.Connect(kgo.TransactionalID("x")) // Only the marker follows the offset of this group.
+		s.Sluice("topic create marked -c retention.ms=600000")
+		s.Must(producer.BeginTransaction())
+		s.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "marked"}).FirstErr())
+		s.Must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+		s.Sluice("group seek finished --topic marked --to 1")
+
+		time.Sleep(4 * time.Minute)
+		requireNoWarning(s)
+		time.Sleep(90 * time.Second)
+		cleared := s.Problem("unread_expiring")
+		s.Expect(0, `problem: .*"stopped" loses unread records to retention.ms in 4m: t/0.*t/1.*t/2\n`, "group describe stopped")
+		if health := fmt.Sprint(s.Health()); strings.Contains(health, "finished") {
+			t.Errorf("health names a group that has read everything: %s", health)
+		}
+
+		s.Sluice("config set topic t retention.ms=86400000")
+		cleared()
+		s.Expect(0, "^(unread\n){3}$", "consume t -g stopped -e")
+	})
+}
+
+func TestWarningOfTheSizeLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithRetention(t, 1)
+		s.Sluice("topic create t -c retention.ms=-1 -c retention.bytes=4194304 -c segment.bytes=1048576")
+		s.Sluice("group seek stopped --topic t --to start")
+
+		producer := s.Connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		write := func(seconds int) {
+			for range seconds {
+				s.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}).FirstErr())
+				s.Sluice("group seek follows --topic t --to end")
+				time.Sleep(time.Second)
+			}
+		}
+
+		write(25)
+		requireNoWarning(s)
+		write(15)
+		s.Expect(0, `"stopped" loses unread records to retention.bytes in 1\ds: t/0\n`, "group describe stopped")
+		if health := fmt.Sprint(s.Health()); strings.Contains(health, "follows") {
+			t.Errorf("health names a group that keeps up: %s", health)
+		}
+
+		cleared := s.Problem("unread_expiring")
+		s.Sluice("group delete stopped --yes")
+		cleared()
+	})
+}
