@@ -29,6 +29,7 @@ var onlineActions = []action{
 	{"kill a consumer", (*world).killAConsumer},
 	{"remove members", (*world).removeMembers},
 	{"save and restore offsets", (*world).restoreOffsets},
+	{"resume a quiet partition", (*world).resumeQuietPartition},
 	{"produce invalid records", (*world).produceInvalid},
 	{"store outage", (*world).storeOutage},
 	{"pause uploads", (*world).pauseUploads},
