@@ -121,8 +121,11 @@ func (e *execution) checkProtectedTopic(r AlterResource, change topicConfigRecor
 		return protectedTopic(t.Name, "a request that lifts the protection must set that setting to false and change no other")
 	}
 
+	waiting := t.removal.All()
 	for _, broker := range e.distinctLayers(before, after) {
-		if name := broker.before.Topic(t.Config).DeletesMore(broker.after.Topic(next)); name != "" {
+		name := cmp.Or(broker.before.Topic(t.Config).DeletesMore(broker.after.Topic(next)),
+			broker.before.TopicInForce(t.Config, waiting).DeletesMore(broker.after.TopicInForce(next, waiting)))
+		if name != "" {
 			return protectedTopic(t.Name, name+" cannot be changed to delete more")
 		}
 	}

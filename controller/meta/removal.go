@@ -144,6 +144,8 @@ func (e *execution) checkTopicRemovals(t *Topic, removed []string) error {
 	switch {
 	case drops(config.RemoteEnableKey, "true"):
 		effect, instead = "delete the uploaded records of topic "+t.Name, config.RemoteEnableKey+"=false"
+	case t.Config[config.RemoteEnableKey] == "true" && e.endsCompaction(t, removed): // A tiered topic cannot become compacted again.
+		effect, instead = "end the compaction of the tiered topic "+t.Name+" for good", "cleanup.policy=delete"
 	case endsRetention && e.isQueue(t):
 		effect, instead = "end the acked retention of queue "+t.Name, config.RetentionPolicyKey+"=limits"
 	case endsRetention || endsLetters:
@@ -159,6 +161,10 @@ func (e *execution) checkTopicRemovals(t *Topic, removed []string) error {
 		return nil
 	}
 	return rejectRemoval(effect, t.Config, removed, instead)
+}
+
+func (e *execution) endsCompaction(t *Topic, removed []string) bool {
+	return e.layers.Topic(t.Config).Compact && !e.layers.Topic(changed(t.Config, nil, removed)).Compact
 }
 
 func (e *execution) checkGroupRemovals(group string, old map[string]string, removed []string) error {

@@ -114,6 +114,16 @@ func TestExplicitChangesActAtOnce(t *testing.T) {
 	wantAge(t, m, "confirmed", 1, week)
 }
 
+func TestProtectionCoversWhatARemovalStillKeeps(t *testing.T) {
+	m := protectingMachine(t, feature.Level14, nil, "retention.ms=-1")
+	checkErr(t, "removal", lastError(t, m, onTopic("retention.ms")), "")
+	checkErr(t, "protection", lastError(t, m, onTopic(config.ProtectionKey+"=true")), "")
+
+	checkErr(t, "more than the default", lastError(t, m, onTopic(fmt.Sprint("retention.ms=", 2*week.Milliseconds()))), "POLICY_VIOLATION")
+	checkErr(t, "another setting", lastError(t, m, onTopic("segment.ms=1000")), "")
+	checkErr(t, "the old value", lastError(t, m, onTopic("retention.ms=-1")), "")
+}
+
 func TestRemovedDefaultsKeepRecords(t *testing.T) {
 	m := protectingMachine(t, feature.Level14, nil, "")
 	checkErr(t, "defaults", lastError(t, m, onBroker("", "log.retention.ms=1209600000"), onBroker("2", "log.retention.ms=-1")), "")
@@ -160,6 +170,7 @@ func TestRemovalDoesNotDismantleAQueue(t *testing.T) {
 		createWith(t, m, "dlq.t", accepts+"=true retention.policy=acked retention.acked.groups=redrive")
 		createWith(t, m, "dlq.unused", accepts+"=true retention.policy=acked retention.acked.groups=redrive")
 		createWith(t, m, "tiered", "remote.storage.enable=true remote.log.delete.on.disable=true")
+		createWith(t, m, "state", "remote.storage.enable=true cleanup.policy=compact segment.ms=1000")
 		for _, group := range []string{"t", "plain"} {
 			settings := config.DeadLetterTopicKey + "=dlq.t " + config.DeadLetterCopyKey + "=true share.delivery.count.limit=3"
 			checkErr(t, "group", lastError(t, m, on(ResourceGroup, group, settings)), "")
@@ -176,11 +187,13 @@ func TestRemovalDoesNotDismantleAQueue(t *testing.T) {
 			{ResourceTopic, "dlq.t", retention, "retention.policy=acked"},
 			{ResourceTopic, "dlq.t", accepts, accepts + "=true"},
 			{ResourceTopic, "tiered", config.RemoteEnableKey, config.RemoteEnableKey + "=true"},
+			{ResourceTopic, "state", "cleanup.policy", "cleanup.policy=compact"},
 			{ResourceGroup, "t", config.DeadLetterTopicKey, config.DeadLetterTopicKey + "=dlq.t"},
 			{ResourceGroup, "t", config.DeadLetterCopyKey, config.DeadLetterCopyKey + "=true"},
 
 			{ResourceTopic, "t", "retention.policy=limits retention.acked.groups", ""},
 			{ResourceTopic, "dlq.t", accepts + "=false", ""},
+			{ResourceTopic, "state", "segment.ms", ""},
 			{ResourceTopic, "dlq.unused", retention + " " + accepts, ""},
 			{ResourceGroup, "t", config.DeadLetterTopicKey + "=", ""},
 			{ResourceGroup, "t", "share.delivery.count.limit", ""},

@@ -115,7 +115,7 @@ func (e *env) topicAlter(ctx context.Context, c *client, names []string, changes
 }
 
 // alter asks for a confirmation only at a terminal. A script that names a setting gets a warning, because it cannot answer.
-// Its removals count as confirmed only with --yes, or if they delete no stored record.
+// Its removals count as confirmed only with --yes.
 func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, a alterFlags) error {
 	var lost, tiered []string
 	var refusal error
@@ -137,7 +137,7 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 	}
 
 	sent := changes
-	if len(lost) == 0 || a.dryRun || a.yes || e.interactive() {
+	if a.yes || (len(lost) > 0 && e.interactive()) {
 		sent = settings.Confirmed(changes)
 	}
 	send := func(dryRun bool) error {

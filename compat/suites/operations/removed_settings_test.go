@@ -49,6 +49,7 @@ func TestRemovedRetentionKeepsRecords(t *testing.T) {
 				t.Errorf("%s: %v", topic, err)
 			}
 		}
+		s.Expect(5, "retention.policy=acked", "topic alter jobs --unset retention.policy --unset retention.acked.groups")
 		s.Must(replaceSettings(s, "ledger"))
 		s.Must(replaceSettings(s, "scratch"))
 		s.Sluice("topic alter script --unset retention.ms")

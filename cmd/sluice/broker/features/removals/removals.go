@@ -127,7 +127,7 @@ func (w *watcher) Problems() []health.Problem {
 		all = append(all, health.Problem{
 			Kind: "deletion_delayed", Topics: l.topics,
 			Text:   fmt.Sprintf("a client removed %.500s, so more records are deleted from %s", l.settings, deadline(l.atMs)),
-			Remedy: "to keep the records, set those values again, also in the tool that removed them; to delete them now, set the new values explicitly",
+			Remedy: "to keep the records, set those values again, also in the tool that removed them; any other explicit value of those settings deletes by that value at once",
 		})
 	}
 	return all
