@@ -52,8 +52,11 @@ func (s *Service) Abandoned(done func([]Abandoned)) {
 }
 
 // outlastsRetention reports whether time alone does not expire a committed offset. A client may have chosen its own retention.
+// A mirror's copy expires, and returns if the source still has it. Otherwise it would count as stale at a promotion.
 func (m *Machine) outlastsRetention(k offsets.Key) bool {
-	return m.cfg.KeepOffsets && m.offsets.Committed(k).Expires < 0
+	o := m.offsets.Committed(k)
+	follows := o.Mirrored && m.cluster.o.Image().Mirrored(k.Topic) != nil
+	return m.cfg.KeepOffsets && o.Expires < 0 && !follows
 }
 
 func (m *Machine) allAbandoned() (all []Abandoned) {

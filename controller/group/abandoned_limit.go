@@ -86,7 +86,10 @@ func (m *Machine) beyondLimit(all []Abandoned) (ids []string) {
 func familyOf(name string) string {
 	words := strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	for i, word := range words {
-		if strings.ContainsFunc(word, unicode.IsDigit) || (i > 0 && i == len(words)-1) {
+		switch {
+		case strings.ContainsFunc(word, unicode.IsDigit): // billing-8f3a2c must not displace billing-monthly
+			words[i] = "#"
+		case i > 0 && i == len(words)-1:
 			words[i] = "*"
 		}
 	}

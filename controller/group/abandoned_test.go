@@ -216,3 +216,9 @@ func TestLargestFamilyLosesItsOldestGroups(t *testing.T) {
 	r.advance(dayMs)
 	r.wantGroups("app-3d-hjklm", "app-4c-npqrs", "report-v2", "yearly")
 }
+
+func TestNumberedNamesAreAFamilyOfTheirOwn(t *testing.T) {
+	if generated := familyOf("billing-8f3a2c"); generated != familyOf("billing-17") || generated == familyOf("billing-monthly") {
+		t.Errorf("billing-8f3a2c has the family %q, and billing-monthly %q", generated, familyOf("billing-monthly"))
+	}
+}

@@ -111,7 +111,16 @@ func (m *Machine) updateSightings() {
 	for _, group := range m.recheck {
 		m.creations.setRunning(group, m.consumes(group))
 		m.forgetLeftStarts(group)
-		maps.DeleteFunc(m.sighted[group], func(topic string, _ *sighting) bool { return !m.subscribed(group, topic) })
+		if len(m.noted[group]) > 0 && m.commits(group) { // It has subscribed to a topic in which it has offsets.
+			m.storeStarts(group)
+		}
+		maps.DeleteFunc(m.sighted[group], func(topic string, seen *sighting) bool {
+			left := !m.subscribed(group, topic)
+			if left && seen.partitions == 0 && seen.offeredTo == 0 {
+				m.creations.release(group, seen.topic)
+			}
+			return left
+		})
 		if len(m.sighted[group]) == 0 {
 			delete(m.sighted, group)
 		}
@@ -189,7 +198,7 @@ func (m *Machine) storeAdded(group, topic string, id kafkaproto.TopicID) (count 
 		return count
 	}
 
-	marked := m.cluster.o.Image().FeatureLevel() >= feature.Level14 && m.cluster.givesStart(topic, group)
+	marked := m.cluster.remembersStart(topic, group)
 	for _, p := range m.unstarted(group, topic, id) {
 		key := offsets.Key{Group: group, Topic: topic, Partition: p}
 		if !m.offsets.IsPending(key) { // a later record would take precedence over the transaction's
@@ -202,6 +211,14 @@ func (m *Machine) storeAdded(group, topic string, id kafkaproto.TopicID) (count 
 		*g.seen = sighting{topic: id, partitions: g.count}
 	}
 	return count
+}
+
+// followFinalization gives the groups what the new feature level adds, without waiting for their next commit or rebalance.
+func (m *Machine) followFinalization() {
+	m.countEarlierCommits()
+	for _, group := range m.sortedGroups() {
+		m.recheckSightings(group)
+	}
 }
 
 // countEarlierCommits stores a partition count for each topic whose offsets have none, in the groups that have had members.

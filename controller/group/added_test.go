@@ -18,8 +18,10 @@ type growingRig struct {
 	member   *testMember // nil while the group is stopped
 }
 
-func (r *growingRig) start() {
-	r.member = &testMember{protocol: r.protocol, topics: []string{"t"}}
+func (r *growingRig) start() { r.startOn("t") }
+
+func (r *growingRig) startOn(topic string) {
+	r.member = &testMember{protocol: r.protocol, topics: []string{topic}}
 	if r.protocol != shard.Classic {
 		r.member.id = "m"
 	}
@@ -197,7 +199,7 @@ var growthCases = map[string]func(r *growingRig){
 		r.commit(0, 7)
 		r.execute(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "t"}}})
 		r.createTopic("t", 6)
-		r.want(0, 0, 0, -1) // as any topic that is created under a running group
+		r.want(-1, -1, -1, -1) // until level 14
 	},
 	"topic created again while stopped": func(r *growingRig) {
 		r.start()

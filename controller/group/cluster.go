@@ -105,3 +105,8 @@ func (c cluster) givesStart(topic, group string) bool {
 	}
 	return img.Mirrored(img.Source(t).Name) == nil && !c.awaits(topic, group)
 }
+
+// remembersStart waits for level 14, because a stored start would still decide after a rollback.
+func (c cluster) remembersStart(topic, group string) bool {
+	return c.o.Image().FeatureLevel() >= feature.Level14 && c.givesStart(topic, group)
+}

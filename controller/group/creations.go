@@ -97,7 +97,7 @@ func (m *Machine) recheckCreations() {
 func (m *Machine) claimCreation(group, topic string, id kafkaproto.TopicID) bool {
 	m.followImage() // The metadata may have changed within the step.
 	created := m.creations.topics[id]
-	if created == nil || created.claimed[group] || m.env.Now.Steady-created.at > newTopicMs || !m.cluster.givesStart(topic, group) {
+	if created == nil || created.claimed[group] || m.env.Now.Steady-created.at > newTopicMs || !m.cluster.remembersStart(topic, group) {
 		return false
 	}
 	if !slices.ContainsFunc(m.creations.runs[group], func(r run) bool { return r.after < created.serial && created.serial <= r.through }) {
@@ -109,6 +109,13 @@ func (m *Machine) claimCreation(group, topic string, id kafkaproto.TopicID) bool
 	}
 	created.claimed[group] = true
 	return true
+}
+
+// release undoes the claim of a group that has stopped before a member had the start.
+func (b *creations) release(group string, id kafkaproto.TopicID) {
+	if created := b.topics[id]; created != nil {
+		delete(created.claimed, group)
+	}
 }
 
 func (b *creations) setRunning(group string, running bool) {

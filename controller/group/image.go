@@ -43,13 +43,13 @@ func (i imageTopics) TopicName(id kafkaproto.TopicID) (string, bool) {
 
 // ImageChanged removes the offsets of topics that the newer image has deleted, and follows a finalization. It does not wait.
 func (s *Service) ImageChanged(old, new *meta.Image) {
-	if old.FeatureLevel() < feature.Level13 && new.FeatureLevel() >= feature.Level13 {
+	if old.FeatureLevel() < new.FeatureLevel() && new.FeatureLevel() >= feature.Level13 {
 		count := stepInput(func(m *Machine, to coord.Ticket) {
-			m.countEarlierCommits()
+			m.followFinalization()
 			m.env.Out.Reply(to, nil)
 		})
 		for p := range s.partitions() {
-			s.rt.Submit(p, count, func(any, error) {}) // cleanUp repeats it
+			s.rt.Submit(p, count, func(any, error) {}) // cleanUp repeats the count, and a new coordinator the survey
 		}
 	}
 

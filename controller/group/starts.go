@@ -140,7 +140,7 @@ func (m *Machine) storeStarts(group string) {
 	topics := m.env.Topics()
 	for _, topic := range m.subscriptions(group) {
 		id, _, exists := topics.Topic(topic)
-		if !exists || !m.cluster.givesStart(topic, group) {
+		if !exists || !m.cluster.remembersStart(topic, group) {
 			continue
 		}
 

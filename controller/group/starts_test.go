@@ -180,6 +180,32 @@ var startCases = map[string]func(r *logRig){
 		r.write(3)
 		r.starts("u", 0, 5, 0)
 	},
+	"a topic is created again": func(r *logRig) {
+		r.commit(0, 7)
+		r.execute(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "t"}}})
+		r.createTopic("t", 6)
+		r.starts("t", 0, 5, 0)
+	},
+	"a restart before a missing topic is found": func(r *logRig) {
+		r.subscribe("u")
+		r.createTopic("u", 3)
+		r.write(3)
+		r.wait(2) // A classic member has not found it.
+		r.stop()
+		r.startOn("u")
+		r.starts("u", 0, 5, 0)
+	},
+	"a topic with offsets joins the subscription": func(r *logRig) {
+		r.commit(0, 7)
+		r.stop()
+		r.createTopic("u", 3)
+		r.startOn("u")
+		r.subscribe("t", "u")
+		r.stop()
+		r.write(3)
+		r.failOver()
+		r.starts("u", -1, 5, 0)
+	},
 	"a new topic is found after a restart": func(r *logRig) {
 		r.commit(0, 7)
 		r.createTopic("u", 3)
@@ -269,7 +295,7 @@ func TestPatternThatGainsAPermissionGetsNoStart(t *testing.T) {
 	r.starts("t3", 0)
 }
 
-// An older release reads the start of an empty partition as an ordinary offset, and must find no mark.
+// An older release would read the start of an empty partition as an ordinary offset, and must find no mark.
 func TestStartsBeforeTheFinalization(t *testing.T) {
 	r := newLogRig(t, feature.Level13, shard.Classic)
 	r.start()
@@ -277,7 +303,7 @@ func TestStartsBeforeTheFinalization(t *testing.T) {
 	r.stop()
 	r.grow(5)
 	r.commit(0, 8)
-	r.starts("t", 8, 0, 0, 0, 0)
+	r.starts("t", 8, -1, -1, -1, 0)
 
 	for _, record := range r.log {
 		for _, h := range record.Headers {

@@ -61,7 +61,7 @@ func (m *Machine) unplaced(group string) (all []unplacedTopic) {
 	topics := m.env.Topics()
 	for _, name := range m.subscriptions(group) {
 		id, count, exists := topics.Topic(name)
-		if !exists || !m.cluster.givesStart(name, group) {
+		if !exists || !m.cluster.remembersStart(name, group) {
 			continue
 		}
 

@@ -15,7 +15,7 @@ import (
 // TestGoldenMethods pins the peer methods of each level.
 func TestGoldenMethods(t *testing.T) {
 	want := map[Level]string{Base: " 1 100 101 102 103 104 120 200 201 202 203 300 301 302", Level3: " 400 410", Level5: " 520 540 550",
-		Level6: " 121 204 610 630 631", Level7: " 205 720", Level8: " 411 412", Level10: " 632", Level14: " 640 641"}
+		Level6: " 121 204 610 630 631", Level7: " 205 720", Level8: " 411 412", Level10: " 632", Level14: " 640 641 650 651"}
 	got := map[Level]string{}
 	for _, method := range slices.Sorted(maps.Keys(methodLevels)) {
 		got[methodLevels[method]] += fmt.Sprintf(" %x", method)

@@ -86,7 +86,7 @@ var sections = []struct {
 			Remedy: "Wait, or run the command that the warning names."},
 	}},
 	{"Producers and consumers", []Kind{
-		{Name: "unread_expiring", Severity: Warning, Readers: Public, Page: "develop/groups",
+		{Name: "unread_expiring", Severity: Warning, Readers: Clients, HidesNames: true, Page: "develop/groups",
 			Cause:  "Retention will soon delete records that a group [has not read](../develop/groups.md#act-before-retention-deletes-unread-records).",
 			Remedy: "Start or add consumers, or raise the retention."},
 		{Name: "disk_stalled", Severity: Error, Readers: Public, Page: "operate/troubleshoot",
