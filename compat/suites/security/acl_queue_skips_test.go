@@ -39,11 +39,12 @@ func (c aclCluster) testQueueSkips() {
 	})
 	owner.expect(set("share.filter=offset > 0", "share.delay.malformed=dead-letter"), nil)
 	owner.succeed(request(kmsg.AlterShareGroupOffsets, 0, 1))
+	omitting := c.ids.request(kmsg.AlterConfigs, 2, values{"ResourceType": 32, "topics": list(name), "Name": "share.order", "Value": "none"})
+	owner.expect(omitting, kerr.TopicAuthorizationFailed)
 	skipping := []kmsg.Request{
 		set("share.filter=offset < 0"),
 		set("share.auto.offset.reset=by_duration:PT1S"),
 		set(deadLetterCopy + "false"),
-		c.ids.request(kmsg.AlterConfigs, 2, values{"ResourceType": 32, "topics": list(name), "Name": "share.order", "Value": "none"}),
 		request(kmsg.AlterShareGroupOffsets, 0, 3),
 		request(kmsg.DeleteShareGroupOffsets, 0, 0),
 		request(kmsg.DeleteGroups, 2, 0),
@@ -52,6 +53,7 @@ func (c aclCluster) testQueueSkips() {
 		owner.expect(req, kerr.TopicAuthorizationFailed)
 	}
 	c.grant("owner", acl.Delete, acl.Topic(name))
+	owner.expect(omitting, kerr.PolicyViolation) // No permission lets an omission end a queue's dead letters.
 	for _, req := range skipping {
 		owner.succeed(req)
 	}
