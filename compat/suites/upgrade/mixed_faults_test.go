@@ -23,6 +23,7 @@ func TestMixedClusterUnderFaults(t *testing.T) {
 		t.Run(majority+" majority", func(t *testing.T) {
 			t.Parallel()
 			f := startFleet(t, previous, current, third)
+			f.Sluice("config set broker sluice.balancer.enable=false") // The test places the replicas and leaders.
 			f.Sluice("topic create pair -p 1 -r 2")
 			f.Sluice("partition move pair/0 --to 1,2 --wait")
 			f.Produce("pair", 0, 10)
