@@ -166,7 +166,7 @@ func (c *checker) realTime(p Place) {
 // committed is the first half of K7.
 func (c *checker) committed(p Place) {
 	var commits, answers []Answer
-	tried := map[int64]bool{-1: true}
+	tried := map[int64]bool{-1: true, 0: true} // The coordinator stores the start of a partition that was empty.
 	for _, x := range c.h.Commits {
 		if x.Place != p {
 			continue

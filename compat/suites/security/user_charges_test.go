@@ -199,7 +199,7 @@ func buffers() (bytes int64) {
 // Raft entries, which any batch fills, with or without a producer.
 func isBuffer(function string) bool {
 	pkg, _, _ := strings.Cut(function, ".")
-	return slices.Contains(list("transport wal memnet admin activity headers"), pkg) || function == "store.(*ring).add"
+	return slices.Contains(list("transport wal memnet admin activity headers positions"), pkg) || function == "store.(*ring).add"
 }
 
 // create pipelines the requests of a row, and notes their keys.

@@ -24,6 +24,8 @@ const (
 	windowRounds = 10
 	// maxProblems bounds the list that health keeps. The earliest losses stay.
 	maxProblems = 1000
+	// maxPaces bounds the samples to about 2 MB, which no user is charged for. Further positions count as stopped.
+	maxPaces = 10_000
 )
 
 // Problems implements host.Part.
@@ -90,15 +92,17 @@ func (s *Service) isLimited(t *meta.Topic) bool {
 
 // sample updates the paces, and returns the positions that are behind with their queries.
 func (s *Service) sample(all []watched, bounds group.Bounds) (behind []watched, readers []reader) {
-	now, next := s.env.Clock.Steady(), make(paces)
+	now, window, next := s.env.Clock.Steady(), windowRounds*s.interval(), make(paces)
 	for _, w := range all {
 		log, known := bounds[w.id]
 		if !known || max(w.offset, log.Start) >= log.End {
 			continue
 		}
 
-		p, r, isBehind := s.paces[w.position].advance(sample{at: now, offset: w.offset, end: log.End}, windowRounds*s.interval())
-		next[w.position] = p
+		r, isBehind := rates{}, true
+		if len(next) < maxPaces {
+			next[w.position], r, isBehind = s.paces[w.position].advance(sample{at: now, offset: w.offset, end: log.End}, window)
+		}
 		if isBehind {
 			behind = append(behind, w)
 			readers = append(readers, reader{
