@@ -145,7 +145,7 @@ func (e *execution) checkTopicRemovals(t *Topic, removed []string) error {
 	case drops(config.RemoteEnableKey, "true"):
 		effect, instead = "delete the uploaded records of topic "+t.Name, config.RemoteEnableKey+"=false"
 	case t.Config[config.RemoteEnableKey] == "true" && e.endsCompaction(t, removed): // A tiered topic cannot become compacted again.
-		effect, instead = "end the compaction of the tiered topic "+t.Name+" for good", "cleanup.policy=delete"
+		effect, instead = "permanently end the compaction of the tiered topic "+t.Name, "cleanup.policy=delete"
 	case endsRetention && e.isQueue(t):
 		effect, instead = "end the acked retention of queue "+t.Name, config.RetentionPolicyKey+"=limits"
 	case endsRetention || endsLetters:
