@@ -1,4 +1,5 @@
 # Scrape each cluster as one job. "and on (job) sluice_build_info" excludes Kafka clusters, which use the same names.
+# Every "by" keeps the namespace, by which the Prometheus Operator routes an alert. Add any other label that you route by.
 #
 # One fault raises one alert: "unless ALERTS" holds back a rule while an alert that explains it fires. A pending alert
 # holds back nothing, so no fault goes unreported, even if you delete a rule. A rule must come after those that hold it
@@ -9,7 +10,7 @@ groups:
       - alert: SluiceNoController
         # If only the scrape of the controller fails, the other nodes still report that they have one.
         expr: >-
-          sum by (job) (kafka_controller_kafkacontroller_activecontrollercount or 0 * sluice_build_info) == 0 and on (job) sluice_build_info
+          sum by (job, namespace) (kafka_controller_kafkacontroller_activecontrollercount or 0 * sluice_build_info) == 0 and on (job) sluice_build_info
           unless on (job) (up == 0 and on (job)
           (kafka_controller_kafkacontroller_activecontrollercount unless on (job, instance) sluice_problems{kind="no_controller"}))
         for: 1m
@@ -21,7 +22,7 @@ groups:
             {{- range printf `up{job=%q} == 0` $labels.job | query | sortByLabel `instance` }} {{ .Labels.instance }} is down.{{ end }}
       - alert: SluiceSeveralControllers
         # It explains no other fault, so it holds back nothing.
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) > 1 and on (job) sluice_build_info
+        expr: sum by (job, namespace) (kafka_controller_kafkacontroller_activecontrollercount) > 1 and on (job) sluice_build_info
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -29,14 +30,14 @@ groups:
           description: "Its nodes belong to different clusters, or one is scraped twice. Check their seeds, and scrape each cluster as its own job."
       - alert: SluiceNoTargets
         # A pod that cannot be scheduled is not a target. After a deliberate removal, the alert ends in an hour.
-        expr: count by (job) (last_over_time(sluice_build_info[1h])) unless on (job) (up or sluice_build_info)
+        expr: count by (job, namespace) (last_over_time(sluice_build_info[1h])) unless on (job) (up or sluice_build_info)
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: "Prometheus no longer finds any node of {{ $labels.job }}."
           description: "Check that the pods are running, and Prometheus's service discovery."
       - alert: SluiceOfflinePartitions
-        expr: sum by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0 and on (job) sluice_build_info
+        expr: sum by (job, namespace) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0 and on (job) sluice_build_info
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -46,7 +47,7 @@ groups:
             {{- range printf `up{job=%q} == 0` $labels.job | query | sortByLabel `instance` }} {{ .Labels.instance }} is down.{{ end }}
       - alert: SluiceUnderMinISR
         expr: >-
-          sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0 and on (job) sluice_build_info
+          sum by (job, namespace) (kafka_server_replicamanager_underminisrpartitioncount) > 0 and on (job) sluice_build_info
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
         for: 1m
         labels: {severity: critical}
@@ -76,11 +77,11 @@ groups:
         # The broker responds to Prometheus, or it is no longer a target, like a pod that cannot be scheduled. An alert
         # that fired while the broker was still connected does not explain it, nor do failed scrapes if a node is no target.
         expr: >-
-          max by (job, node) (sluice_peer_up == 0 and on (job, instance) kafka_controller_kafkacontroller_fencedbrokercount > 0)
+          max by (job, namespace, node) (sluice_peer_up == 0 and on (job, instance) kafka_controller_kafkacontroller_fencedbrokercount > 0)
           unless on (job, node) (
           sluice_peer_up and on (job) (
-          count by (job) (ALERTS{alertstate="firing", alertname="SluiceBrokerDown"}) >= max by (job) (kafka_controller_kafkacontroller_fencedbrokercount)
-          unless count by (job) (up) <= max by (job) (count by (job, instance) (sluice_peer_up))
+          count by (job, namespace) (ALERTS{alertstate="firing", alertname="SluiceBrokerDown"}) >= max by (job, namespace) (kafka_controller_kafkacontroller_fencedbrokercount)
+          unless count by (job, namespace) (up) <= max by (job, namespace) (count by (job, namespace, instance) (sluice_peer_up))
           or ALERTS{alertstate="firing", alertname=~"Sluice(NoController|OfflinePartitions|UnderMinISR)"})
           unless on (job, node) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"}
           unless on (job, node) (
@@ -127,7 +128,7 @@ groups:
           description: "Check the broker's log and disk."
       - alert: SluicePeerUnreachable
         expr: >-
-          min by (job, node) (sluice_peer_up) == 0
+          min by (job, namespace, node) (sluice_peer_up) == 0
           unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|OfflinePartitions|UnderMinISR|BrokerDown|BrokerFenced)"}
         for: 5m
         labels: {severity: warning}
@@ -136,7 +137,7 @@ groups:
           description: "Check that broker, the network and the peer credentials."
       - alert: SluiceUnderReplicated
         expr: >-
-          sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0 and on (job) sluice_build_info
+          sum by (job, namespace) (kafka_server_replicamanager_underreplicatedpartitions) > 0 and on (job) sluice_build_info
           unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|OfflinePartitions|UnderMinISR|BrokerFenced|DiskFull|OfflineReplicas|PeerUnreachable)"}
           unless on (job) (ALERTS{alertstate="firing", alertname="SluiceBrokerDown"} and on (job) sluice_problems{kind="broker_fenced"})
         for: 10m
@@ -171,7 +172,7 @@ groups:
       - alert: SluiceConsumerLag
         # The last line spares groups that never commit. If all of yours commit, remove it.
         expr: >-
-          max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds{consumergroup!~"sluice-redrive-.+"}) > 900
+          max by (job, namespace, consumergroup, topic) (kafka_consumergroup_lag_seconds{consumergroup!~"sluice-redrive-.+"}) > 900
           and on (job) sluice_build_info
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
           and on (job, consumergroup) kafka_consumergroup_current_offset_sum
@@ -191,7 +192,7 @@ groups:
           description: "Run sluice txn list, and check the application that must complete it."
       - alert: SluiceQueueSaturated
         expr: >-
-          max by (job, group, topic) (sluice_share_saturated) == 1
+          max by (job, namespace, group, topic) (sluice_share_saturated) == 1
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
         for: 10m
         labels: {severity: warning}
@@ -199,7 +200,7 @@ groups:
           summary: "Share group {{ $labels.group }} cannot read further in {{ $labels.topic }}."
           description: "Too many records are waiting for a delay, a key or the dead-letter topic."
       - alert: SluiceDeadLetters
-        expr: sum by (job, topic) (sluice_redrive_pending_dead_letters) > 0
+        expr: sum by (job, namespace, topic) (sluice_redrive_pending_dead_letters) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -207,7 +208,7 @@ groups:
           description: "Run sluice redrive {{ $labels.topic }} --list to see why. Fix the cause, then run it without --list."
       - alert: SluiceMirrorFailing
         expr: >-
-          sum by (job, mirror) (sluice_mirror_partition_failing or sluice_mirror_problems) > 0
+          sum by (job, namespace, mirror) (sluice_mirror_partition_failing or sluice_mirror_problems) > 0
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
         for: 10m
         labels: {severity: warning}
@@ -217,7 +218,7 @@ groups:
       - alert: SluiceObjectStorageUnusable
         # Only the report of the broker that is cut off is an effect of SluiceBrokerFenced.
         expr: >-
-          min by (job) (sluice_remote_owned
+          min by (job, namespace) (sluice_remote_owned
           unless on (job, instance) (sluice_problems{kind="no_controller"} and on (job) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"})) == 0
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
         for: 10m
@@ -227,7 +228,7 @@ groups:
           description: "Uploads and backups are stopped, and local disks fill. Run sluice remote status."
       - alert: SluiceTieredPartitionFailing
         expr: >-
-          sum by (job, topic) (sluice_remote_partitions_failing) > 0
+          sum by (job, namespace, topic) (sluice_remote_partitions_failing) > 0
           unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|ObjectStorageUnusable)"}
         for: 10m
         labels: {severity: critical}
@@ -236,7 +237,7 @@ groups:
           description: "Run sluice remote status and sluice remote verify."
       - alert: SluiceUploadLag
         expr: >-
-          max by (job, topic) (sluice_remote_pending_oldest_seconds) > on (job) group_left 2 * max by (job) (sluice_remote_upload_interval_seconds) + 60
+          max by (job, namespace, topic) (sluice_remote_pending_oldest_seconds) > on (job, namespace) group_left 2 * max by (job, namespace) (sluice_remote_upload_interval_seconds) + 60
           unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|ObjectStorageUnusable)"}
           unless on (job, topic) ALERTS{alertstate="firing", alertname="SluiceTieredPartitionFailing"}
         for: 10m
@@ -246,9 +247,9 @@ groups:
           description: "They would be lost with the cluster. Run sluice remote status."
       - alert: SluiceBackupLate
         expr: >-
-          max by (job) (sluice_remote_backup_age_seconds
+          max by (job, namespace) (sluice_remote_backup_age_seconds
           unless on (job, instance) (sluice_problems{kind="no_controller"} and on (job) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"}))
-          > 2 * max by (job) (sluice_remote_upload_interval_seconds) + 60
+          > 2 * max by (job, namespace) (sluice_remote_upload_interval_seconds) + 60
           unless on (job) ALERTS{alertstate="firing", alertname=~"Sluice(NoController|ObjectStorageUnusable)"}
         for: 10m
         labels: {severity: warning}
@@ -258,7 +259,7 @@ groups:
       - alert: SluiceRisk
         # These warnings put records at risk. A slow disk comes and goes with the load, so a short gap does not count.
         expr: >-
-          max by (job, kind) (max_over_time(sluice_problems{severity="warning",
+          max by (job, namespace, kind) (max_over_time(sluice_problems{severity="warning",
           kind=~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing|unread_expiring"}[3m])
           unless on (job, instance, kind) (
           sluice_problems{kind="disk_filling"}
@@ -278,7 +279,7 @@ groups:
           description: "Run sluice cluster health for the cause and the remedy."
       - alert: SluiceProblem
         expr: >-
-          max by (job, kind) (sluice_problems{severity="error"}
+          max by (job, namespace, kind) (sluice_problems{severity="error"}
           unless on (job, instance, kind) (
           sluice_problems{kind="writes_failing"}
           and on (job, instance) ALERTS{alertstate="firing", alertname="SluiceDiskFull"})) > 0
@@ -323,7 +324,7 @@ groups:
           description: "Run sluice cluster health for the cause and the remedy."
       - alert: SluiceRisk
         expr: >-
-          max by (job, kind) (sluice_problems{severity="warning",
+          max by (job, namespace, kind) (sluice_problems{severity="warning",
           kind!~"disk_slow|disk_filling|no_fault_tolerance|no_backup|quorum_in_one_rack|repair_lacks_space|storage_ephemeral|zookeeper_ignored|background_job_failing|unread_expiring"}
           unless on (job, instance, kind) (
           sluice_problems{kind="wal_disk_full"}
