@@ -154,7 +154,7 @@ func TestFormsOfATime(t *testing.T) {
 		for clock, later := range map[string]int64{"12:00": 0, "12:00:07": 7000, "12:00:07.250": 7250} {
 			for zone, ahead := range map[string]int64{"": 0, "Z": 0, "+01:00": 3600_000, "+0100": 3600_000, "-0530": -19800_000} {
 				text := "2026-03-04" + separator + clock + zone
-				if ms, ok := ParseTime(text, time.Time{}, time.Time{}); !ok || ms != noon+later-ahead {
+				if ms, ok := ParseTime(text, time.Time{}); !ok || ms != noon+later-ahead {
 					t.Errorf("%s: got %d, %t, want %d", text, ms, ok, noon+later-ahead)
 				}
 			}
@@ -163,7 +163,7 @@ func TestFormsOfATime(t *testing.T) {
 
 	// The second has a plus sign that a URL has turned into a space.
 	for _, text := range []string{"2026-03-04 ", "2026-03-04T12:00:00 0100", "2026-03-04 12", "2026-03-04T12:00+01"} {
-		if ms, ok := ParseTime(text, time.Time{}, time.Time{}); ok {
+		if ms, ok := ParseTime(text, time.Time{}); ok {
 			t.Errorf("%q is %d", text, ms)
 		}
 	}

@@ -68,7 +68,7 @@ type Window struct {
 // what stands behind '@', is a time, see ParseTime.
 func ParseWindow(from, to string, now time.Time) (Window, error) {
 	var w Window
-	base := now
+	start := "" // the time of from
 	for _, b := range []struct {
 		name, text string
 		ms         *int64
@@ -81,13 +81,14 @@ func ParseWindow(from, to string, now time.Time) (Window, error) {
 			*b.off = kafkaproto.Offset(n)
 			continue
 		}
-		ms, ok := ParseTime(strings.TrimPrefix(b.text, "@"), base, now)
+		text := strings.TrimPrefix(b.text, "@")
+		ms, ok := ParseEnd(text, start, now)
 		if !ok {
 			return w, fmt.Errorf("%s: %q is neither an offset nor a time: 1200, -1h, 2026-01-01, "+
 				"2026-01-01T12:00:00Z, @1767225600000", b.name, b.text)
 		}
 		*b.ms = ms
-		base = time.UnixMilli(ms)
+		start = text
 	}
 	switch {
 	case to == "" || w.To > w.From || w.ToMs > w.FromMs:
@@ -100,9 +101,9 @@ func ParseWindow(from, to string, now time.Time) (Window, error) {
 }
 
 // ParseTime reads a time in milliseconds since 1970: now, 2026-01-01, 2026-01-01T12:00:00Z, seconds or
-// milliseconds since 1970, or a duration (90m, 2d), which counts from base, a negative one from now.
+// milliseconds since 1970, or a duration (90m, -2d), which counts back from now unless it begins with +.
 // A time of day may follow a space, and lack its seconds or its zone. An offset may lack its colon.
-func ParseTime(s string, base, now time.Time) (ms int64, ok bool) {
+func ParseTime(s string, now time.Time) (ms int64, ok bool) {
 	if s == "now" {
 		return now.UnixMilli(), true
 	}
@@ -121,10 +122,28 @@ func ParseTime(s string, base, now time.Time) (ms int64, ok bool) {
 	if err != nil {
 		return 0, false
 	}
-	if d < 0 {
-		base = now
+	if isAge(s) {
+		d = -d
 	}
-	return units.Add(base.UnixMilli(), d), true
+	return units.Add(now.UnixMilli(), d), true
+}
+
+// ParseEnd is ParseTime for the end of a range. A positive duration is the length of the range, as in
+// 2026-01-01 to 1h. If both ends are durations without a sign, as in 3h to 1h, both count back from now.
+func ParseEnd(s, start string, now time.Time) (ms int64, ok bool) {
+	from, hasStart := ParseTime(start, now)
+	length, err := units.ParseMillis(s)
+	isLength := err == nil && length > 0
+	if !hasStart || !isLength || (isAge(start) && isAge(s)) {
+		return ParseTime(s, now)
+	}
+	return units.Add(from, length), true
+}
+
+// isAge reports whether a text is a duration without a sign.
+func isAge(s string) bool {
+	d, err := units.ParseMillis(s)
+	return err == nil && d > 0 && s[0] != '+'
 }
 
 // timeLayouts also accept a fraction after the seconds.

@@ -2,8 +2,7 @@ package cli
 
 import (
 	"context"
-	"strings"
-	"unicode"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -30,17 +29,12 @@ Jobs that became dead letters run again, and their letters stay pending.`,
 		ValidArgsFunction: e.completeGroups,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
-			at := strings.TrimPrefix(strings.TrimSpace(since), "@")
-			switch {
-			case at == "start":
-			case strings.TrimRightFunc(at, unicode.IsLower) != at && at != "now": // a duration, which counts backwards
-				at = "@-" + strings.TrimPrefix(at, "-")
-			default:
-				at = "@" + at
-			}
-			from, err := offsets.ParseOne("--since", at, e.now())
-			if err != nil || len(since) < 10 && strings.Trim(since, "0123456789") == "" { // a duration without a unit is no Unix time
-				return usagef("invalid --since %q: expected a duration such as 2h, a time such as 2026-01-01T09:00:00Z, or start", since)
+			from := offsets.Position{Whence: offsets.FromStart}
+			if since != "start" {
+				var err error
+				if from, err = offsets.ParseTime("--since", since, e.now()); err != nil {
+					return fmt.Errorf("%w, or start", err)
+				}
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				return e.queueReplay(ctx, c, args[0], from, form, yes, dryRun)

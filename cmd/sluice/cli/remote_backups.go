@@ -94,14 +94,14 @@ func (e *env) parseBackup(text string, dryRun bool) (backupChoice, error) {
 	}
 
 	when, now := strings.TrimPrefix(text, "@"), e.now()
-	ms, ok := ask.ParseTime(when, now, now)
+	ms, ok := ask.ParseTime(when, now)
 	if !ok {
 		return backupChoice{}, usagef("invalid --backup %q: use a number from sluice remote backups, or a time such as "+
 			"2026-01-01T12:00:00Z", text)
 	}
 
 	later := now.Add(time.Hour)
-	if moved, _ := ask.ParseTime(when, later, later); moved != ms {
+	if moved, _ := ask.ParseTime(when, later); moved != ms {
 		if !dryRun {
 			return backupChoice{}, usagef("--backup %s needs --dry-run, because a repeated command would select a later "+
 				"backup; use --backup %s", text, backupTime(ms))

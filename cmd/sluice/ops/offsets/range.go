@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/input"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -40,6 +41,12 @@ func ParseOne(parameter, s string, now time.Time) (Position, error) {
 		err = ops.Errorf(ops.Invalid, "invalid %s %q: expected a single offset, not a range", parameter, s)
 	}
 	return r.From, err
+}
+
+// ParseTime is input.Time as a position.
+func ParseTime(parameter, s string, now time.Time) (Position, error) {
+	ms, err := input.Time(parameter, s, now)
+	return Position{Whence: AtTime, N: ms}, err
 }
 
 // Parse reads an offset or range, as rpk writes them:
@@ -106,14 +113,14 @@ func parsePosition(s string) (Position, bool) {
 // parseTimes parses the text after '@'. A time may hold colons itself, so each is tried as the
 // divider.
 func parseTimes(s string, now time.Time) (Range, error) {
-	if ms, ok := ask.ParseTime(s, now, now); ok {
+	if ms, ok := ask.ParseTime(s, now); ok {
 		return Range{From: Position{AtTime, ms}}, nil
 	}
 	for i, c := range s {
 		if c != ':' {
 			continue
 		}
-		from, ok := ask.ParseTime(s[:i], now, now)
+		from, ok := ask.ParseTime(s[:i], now)
 		if !ok {
 			continue
 		}
@@ -123,7 +130,7 @@ func parseTimes(s string, now time.Time) (Range, error) {
 			r.To = Position{Whence: FromEnd}
 			return r, nil
 		}
-		if to, ok := ask.ParseTime(tail, time.UnixMilli(from), now); ok {
+		if to, ok := ask.ParseEnd(tail, s[:i], now); ok {
 			if to < from {
 				return r, ops.Errorf(ops.Invalid, "invalid time range \"@%s\": the end is before the start", s)
 			}

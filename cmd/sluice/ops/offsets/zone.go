@@ -13,7 +13,7 @@ func WithoutZone(s string) (found []time.Time) {
 		dateEnd := min(len(text), len(time.DateOnly))
 		_, dateErr := time.Parse(time.DateOnly, text[:dateEnd])
 		zoned := strings.ContainsAny(text[dateEnd:], "Z+-")
-		if ms, ok := ask.ParseTime(text, time.Time{}, time.Time{}); ok && dateErr == nil && !zoned {
+		if ms, ok := ask.ParseTime(text, time.Time{}); ok && dateErr == nil && !zoned {
 			found = append(found, time.UnixMilli(ms).UTC())
 		}
 	}
@@ -23,7 +23,7 @@ func WithoutZone(s string) (found []time.Time) {
 // cutTimes divides a range at the same colon as parseTimes. It returns nil for a text that is no time or range.
 func cutTimes(s string) []string {
 	isTime := func(text string) bool {
-		_, ok := ask.ParseTime(text, time.Time{}, time.Time{})
+		_, ok := ask.ParseTime(text, time.Time{})
 		return ok
 	}
 	if isTime(s) {

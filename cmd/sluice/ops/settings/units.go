@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/input"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
@@ -18,6 +20,7 @@ var (
 	hasUnit = regexp.MustCompile(`^[-+.]?\d.*\pL$`)
 	// millisPerUnit has the last words of the settings that are durations.
 	millisPerUnit = map[string]int64{"ms": 1, "seconds": 1000, "minutes": 60_000, "hours": 3_600_000}
+	unitSymbols   = map[string]string{"ms": "ms", "seconds": "s", "minutes": "m", "hours": "h"}
 )
 
 func lastWord(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
@@ -35,7 +38,7 @@ func isSize(name string) bool {
 func (r Resource) WithoutUnit(name, value string) (string, error) {
 	key, known := r.key(name)
 	text := strings.TrimSpace(value)
-	if !known || !slices.Contains([]config.Type{config.Short, config.Int, config.Long, config.Double}, key.Type) || !hasUnit.MatchString(text) {
+	if !known || !isNumber(key) || !hasUnit.MatchString(text) {
 		return value, nil
 	}
 	if _, err := key.Parse(value); err == nil { // A double may end in d or f.
@@ -64,6 +67,46 @@ func (r Resource) WithoutUnit(name, value string) (string, error) {
 		return "", ops.Errorf(ops.Invalid, "invalid value %.40q for %s: it is %d, and the maximum is %d", value, name, n, math.MaxInt32)
 	}
 	return strconv.FormatInt(n, 10), nil
+}
+
+// RequireUnit is WithoutUnit for a form, in which a duration or a size needs its unit. The values 0 and -1 need none.
+func (r Resource) RequireUnit(name, value string) (string, error) {
+	if example := r.Example(name); example != "" {
+		if err := input.RequireUnit(name, value, example); err != nil {
+			return "", err
+		}
+	}
+	return r.WithoutUnit(name, value)
+}
+
+// Example returns a value with a unit for a setting that is a duration, a size or a rate. Otherwise it returns "".
+func (r Resource) Example(name string) string {
+	switch key, known := r.key(name); {
+	case !known || !isNumber(key):
+		return ""
+	case millisPerUnit[lastWord(name)] != 0:
+		return "12h or 7d"
+	case isRate(name):
+		return "50MB/s"
+	case isSize(name):
+		return "500MB or 10GiB"
+	}
+	return ""
+}
+
+// ForForm is the inverse of RequireUnit.
+func (r Resource) ForForm(name, value string) string {
+	n, err := strconv.ParseInt(value, 10, 64)
+	if err != nil || n <= 0 || n == math.MaxInt64 || r.Example(name) == "" {
+		return value
+	}
+
+	unit := cmp.Or(unitSymbols[lastWord(name)], "B")
+	return cmp.Or(WithUnit(name, value), value+unit)
+}
+
+func isNumber(key *config.Key) bool {
+	return slices.Contains([]config.Type{config.Short, config.Int, config.Long, config.Double}, key.Type)
 }
 
 // parseIn parses a duration as a number of a unit of millisPerUnit.

@@ -92,3 +92,22 @@ func FuzzWithoutUnit(f *testing.F) {
 		}
 	})
 }
+
+// A form must accept what it shows for a setting, and get the same number back.
+func TestFormsRoundTrip(t *testing.T) {
+	for name, values := range map[string][]string{
+		"retention.ms":        {"-1", "0", "30", "604800000", "9223372036854775807"},
+		"retention.bytes":     {"-1", "30", "1234567", "1073741824", "9223372036854775807"},
+		"min.insync.replicas": {"2"},
+	} {
+		for _, value := range values {
+			shown := Topic("t").ForForm(name, value)
+			if got, err := Topic("t").RequireUnit(name, shown); got != value || err != nil {
+				t.Errorf("%s=%s is shown as %s, which is read as %q, %v", name, value, shown, got, err)
+			}
+		}
+	}
+	if got, err := Topic("t").RequireUnit("retention.ms", " 30"); err == nil {
+		t.Errorf("a retention without a unit is read as %s", got)
+	}
+}

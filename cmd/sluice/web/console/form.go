@@ -3,6 +3,9 @@ package console
 import (
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/ops/input"
 )
 
 type form struct {
@@ -89,6 +92,26 @@ func (r *request) multiline(name string) string { return strings.ReplaceAll(r.ge
 // lines returns the lines of a textarea that are not empty.
 func (r *request) lines(name string) []string {
 	return strings.FieldsFunc(r.multiline(name), func(c rune) bool { return c == '\n' })
+}
+
+// duration returns the duration in a field, or nil if the field is empty. An error calls the field by its label.
+func (r *request) duration(name, label string) (*time.Duration, error) {
+	if strings.TrimSpace(r.get(name)) == "" {
+		return nil, nil
+	}
+	d, err := input.Duration(label, r.get(name))
+	return &d, err
+}
+
+// rate returns the bytes per second in a field, or 0 if the field is empty.
+func (r *request) rate(name string) (int64, error) {
+	if strings.TrimSpace(r.get(name)) == "" {
+		return 0, nil
+	}
+	if err := input.RequireUnit(name, r.get(name), "50MB/s"); err != nil {
+		return 0, err
+	}
+	return input.Rate(name, r.get(name))
 }
 
 type pair struct{ Name, Value string }

@@ -7,7 +7,6 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
@@ -53,11 +52,7 @@ func (r *request) position(choice string) (offsets.Position, error) {
 	case "offset":
 		return offsets.ParseOne("offset", r.get("offset"), r.now)
 	case "time":
-		text := strings.TrimPrefix(strings.TrimSpace(r.get("time")), "@")
-		if t, err := time.Parse(time.DateTime, text); err == nil { // Pages show times in this form.
-			return offsets.Position{Whence: offsets.AtTime, N: t.UnixMilli()}, nil
-		}
-		return offsets.ParseOne("time", "@"+text, r.now)
+		return offsets.ParseTime("time", r.get("time"), r.now)
 	}
 	return offsets.ParseOne("position", choice, r.now)
 }
