@@ -17,9 +17,25 @@ const MaxBytes = 32 << 20
 // ErrBinary reports a zero byte, which no text contains.
 var ErrBinary = errors.New("the file is binary, or UTF-16 without a byte order mark: save it as UTF-8")
 
-// NewReader decodes a stream.
-func NewReader(r io.Reader) io.Reader {
-	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+// NewReader decodes a stream. It holds bytes back only if the first one can begin a byte order mark.
+func NewReader(r io.Reader) io.Reader { return transform.NewReader(r, new(decoder)) }
+
+// decoder chooses by the first byte, because unicode.BOMOverride waits for three.
+type decoder struct{ chosen transform.Transformer }
+
+func (d *decoder) Reset() { d.chosen = nil }
+
+func (d *decoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
+	switch {
+	case d.chosen != nil:
+	case len(src) == 0:
+		return 0, 0, nil
+	case src[0] == 0xEF || src[0] == 0xFE || src[0] == 0xFF:
+		d.chosen = unicode.BOMOverride(transform.Nop)
+	default:
+		d.chosen = transform.Nop
+	}
+	return d.chosen.Transform(dst, src, atEOF)
 }
 
 // Decode decodes bytes that have already been read.

@@ -2,6 +2,7 @@ package textfile
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -34,5 +35,23 @@ func TestReadRejects(t *testing.T) {
 
 	if got, err := Read(strings.NewReader("abc"), 2); err == nil {
 		t.Errorf("a text beyond the limit gave %q", got)
+	}
+}
+
+// stalled stands for a terminal at which nobody types.
+type stalled struct{ t *testing.T }
+
+func (s stalled) Read([]byte) (int, error) {
+	s.t.Error("the reader waits for more input")
+	return 0, io.EOF
+}
+
+func TestShortFirstLineIsPassedOnAtOnce(t *testing.T) {
+	for _, line := range []string{"\n", "a\n"} {
+		got := make([]byte, 10)
+		n, err := NewReader(io.MultiReader(strings.NewReader(line), stalled{t})).Read(got)
+		if err != nil || string(got[:n]) != line {
+			t.Errorf("%q: got %q, %v", line, got[:n], err)
+		}
 	}
 }
