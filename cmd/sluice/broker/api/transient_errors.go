@@ -64,8 +64,8 @@ var retryRules = map[kmsg.Key]retryRule{
 	kmsg.DescribeQuorum: {kept: []*kerr.Error{kerr.NotLeaderForPartition, kerr.RequestTimedOut}, otherwise: kerr.NotController},
 
 	kmsg.FindCoordinator:        coordinatorRule,
-	kmsg.JoinGroup:              coordinatorRule,
-	kmsg.SyncGroup:              {kept: []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorNotAvailable}, otherwise: kerr.RebalanceInProgress},
+	kmsg.JoinGroup:              {kept: []*kerr.Error{kerr.CoordinatorLoadInProgress}, otherwise: kerr.NotCoordinator},
+	kmsg.SyncGroup:              {otherwise: kerr.NotCoordinator},
 	kmsg.Heartbeat:              {kept: []*kerr.Error{kerr.NotCoordinator}, otherwise: kerr.CoordinatorNotAvailable},
 	kmsg.LeaveGroup:             coordinatorRule,
 	kmsg.ConsumerGroupHeartbeat: coordinatorRule,

@@ -39,10 +39,11 @@ func retriedByClients() map[kmsg.Key][]*kerr.Error {
 		kmsg.OffsetForLeaderEpoch: lookup,
 		// AbstractCoordinator, and rdkafka_cgrp.c.
 		kmsg.FindCoordinator: coordinator,
-		kmsg.JoinGroup:       coordinator,
-		kmsg.SyncGroup:       append(slices.Clone(moved), kerr.RebalanceInProgress),
 		kmsg.Heartbeat:       moved,
 		kmsg.LeaveGroup:      coordinator,
+		// The same, without COORDINATOR_NOT_AVAILABLE: sarama retries that only from 1.62 (consumer_group.go).
+		kmsg.JoinGroup: {kerr.NotCoordinator, kerr.CoordinatorLoadInProgress},
+		kmsg.SyncGroup: {kerr.NotCoordinator, kerr.RebalanceInProgress},
 		// AbstractHeartbeatRequestManager and StreamsGroupHeartbeatRequestManager, and rdkafka_cgrp.c.
 		kmsg.ConsumerGroupHeartbeat: coordinator,
 		kmsg.ShareGroupHeartbeat:    coordinator,
