@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	samples "github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -93,6 +94,10 @@ func (r *Request) rejected(resource acl.Resource, code int16, message string) {
 	remedy, notable := remedyFor(kmsg.Key(r.Key), known)
 	if !notable {
 		return
+	}
+	if names := r.readOnlySettings(resource, known); len(names) > 0 {
+		message = "the client tried to change settings that a broker reads only at its start: " + wording.SomeOf(names)
+		remedy = "set them in the broker's configuration file and restart it, or stop the client from changing them"
 	}
 	if message == "" {
 		message = known.Description
