@@ -82,14 +82,10 @@ func (p *planner) plan(now time.Time, s sight, l *loads) []decision {
 		return nil
 	}
 
-	moving, growing := 0, 0
+	moving := 0
 	for i := range c.Partitions {
-		part := &c.Partitions[i]
-		if part.Moving {
+		if c.Partitions[i].Moving {
 			moving++
-		}
-		if len(part.Adding) > len(part.Removing) && !part.Overdue {
-			growing++
 		}
 	}
 
@@ -98,7 +94,7 @@ func (p *planner) plan(now time.Time, s sight, l *loads) []decision {
 	if !s.traffic {
 		limits.SmallRate = 0
 	}
-	out := grow(s, &c, limits.Moves-growing)
+	out := grow(s, &c, l, limits.Moves)
 	if len(out) == 0 {
 		plan := placement.Next(c, limits)
 		p.space.planned(plan.Moves, l)
@@ -147,44 +143,6 @@ func (p *planner) cluster(now time.Time, s sight, l *loads) placement.Cluster {
 		l.forget(s.image)
 	}
 	return c
-}
-
-// grow gives internal and provisional topics the replicas that they lack, once there are enough brokers.
-func grow(s sight, c *placement.Cluster, atMost int) []decision {
-	if atMost <= 0 {
-		return nil
-	}
-	cmd := meta.GrowInternalTopics{Max: atMost, Provisional: provisionalTopicsFit(s, c)}
-	if records, _, err := s.image.Execute(cmd, s.env); err != nil || len(records) == 0 {
-		return nil
-	}
-	return []decision{{cmd, []string{"raising the replication factor of topics that were created on fewer brokers"}}}
-}
-
-// provisionalTopicsFit reports whether there are provisional topics, and every broker has space for a replica of all of them.
-func provisionalTopicsFit(s sight, c *placement.Cluster) bool {
-	found := false
-	needed := make([]int64, len(c.Brokers))
-	for i := range c.Partitions {
-		part := &c.Partitions[i]
-		if !s.image.TopicByID(part.ID.Topic).Provisional() {
-			continue
-		}
-
-		found = true
-		for n, b := range c.Brokers {
-			if !slices.Contains(part.Replicas, b.ID) || slices.Contains(part.Adding, b.ID) {
-				needed[n] += part.Bytes
-			}
-		}
-	}
-
-	for n, b := range c.Brokers {
-		if !b.Disk.Takes(needed[n], s.minFree) {
-			return false
-		}
-	}
-	return found
 }
 
 // move carries out a plan, and says why there is no more to it.

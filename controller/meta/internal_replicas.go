@@ -2,7 +2,9 @@ package meta
 
 import (
 	"math"
+	"slices"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
@@ -49,7 +51,7 @@ func (e *execution) growInternalTopics(c GrowInternalTopics) Result {
 		}
 	}
 
-	if c.Provisional && len(usable) >= safeReplication && e.image.DefaultReplication(e.env.Static) > 1 {
+	if c.Provisional && e.image.growsProvisional(e.env.Static) {
 		for t := range e.image.Topics() {
 			if t.provisional && !e.image.Seeding(t) {
 				res.Partitions = append(res.Partitions, e.growInternal(changes, t, usable, safeReplication, left-len(res.Partitions))...)
@@ -59,6 +61,16 @@ func (e *execution) growInternalTopics(c GrowInternalTopics) Result {
 
 	changes.emit()
 	return res
+}
+
+// Grows reports whether a balancer with this configuration gives the topic three replicas, if the brokers have the space.
+func (i *Image) Grows(t *Topic, controller *config.Static) bool {
+	return t.provisional && !i.Seeding(t) && i.growsProvisional(controller)
+}
+
+func (i *Image) growsProvisional(controller *config.Static) bool {
+	usable := slices.DeleteFunc(i.candidates(nil), isUnusable)
+	return len(usable) >= safeReplication && i.DefaultReplication(controller) > 1
 }
 
 func (e *execution) growInternal(changes *changes, t *Topic, usable []placement.Broker, replicas, atMost int) (rows []ReassignedPartition) {

@@ -75,10 +75,10 @@ func (i *Image) cordoned(id kafkaproto.NodeID) bool {
 
 // usable are the brokers that are there and shall stay.
 func (e *execution) usable() []placement.Broker {
-	return slices.DeleteFunc(e.candidates(), func(b placement.Broker) bool {
-		return b.Fenced || b.Draining || b.Stopping || b.Cordoned
-	})
+	return slices.DeleteFunc(e.candidates(), isUnusable)
 }
+
+func isUnusable(b placement.Broker) bool { return b.Fenced || b.Draining || b.Stopping || b.Cordoned }
 
 func targets(t *Topic) [][]kafkaproto.NodeID {
 	all := make([][]kafkaproto.NodeID, len(t.Partitions))

@@ -81,6 +81,8 @@ type ReplicaState struct {
 	SoleVoter bool `json:"sole_voter,omitempty"`
 	// FileLimit is true if the responding broker cannot create its replica, because of its open file limit.
 	FileLimit bool `json:"file_limit,omitempty"`
+	// Grows is true if the topic was created on too few brokers, and the balancer now gives it three replicas.
+	Grows bool `json:"grows,omitempty"`
 }
 
 // Stuck is a share partition that makes no progress.

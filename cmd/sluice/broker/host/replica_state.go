@@ -14,6 +14,7 @@ import (
 func ReplicaStateOf(img *meta.Image, t *meta.Topic, n int32, settings *config.Resolver, e *engine.Engine, self kafkaproto.NodeID) calls.ReplicaState {
 	eligible, isPair := img.Eligibility(t, n)
 	state := calls.ReplicaState{Failover: isPair && t.FailsOver(t.Settings(settings)), Intact: true}
+	state.Grows = settings.Broker().Balancer.Enabled && img.Grows(t, settings.Static())
 	var caughtUp []kafkaproto.NodeID
 	if p := e.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: n}); p != nil {
 		verdict, leads := p.Replication()

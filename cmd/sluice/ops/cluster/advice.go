@@ -175,11 +175,16 @@ func (v *View) warnings() []Symptom {
 			topics = append(topics, health.TopicOf(name))
 		}
 		topics = slices.Compact(topics)
-		add(fmt.Sprintf("%s cannot tolerate a broker failure (%s): %s", count(len(topics), "topic"), wording.SomeOf(topics), g.key),
-			g.partitions)
+		text := fmt.Sprintf("%s cannot tolerate a broker failure (%s): %s", count(len(topics), "topic"), wording.SomeOf(topics), g.key)
+		if g.key == growing {
+			text += fmt.Sprintf(" (%s to go)", count(len(g.partitions), "partition"))
+		}
+		add(text, g.partitions)
 	}
 	return out
 }
+
+const growing = "the balancer is raising the replication factor to 3, if every broker has space for a replica of all these topics"
 
 // fragility returns why a partition needs all its replicas and how to change that, or "".
 func (v *View) fragility(p *Partition) string {
@@ -187,6 +192,8 @@ func (v *View) fragility(p *Partition) string {
 	switch factor := len(p.Target()); {
 	case factor > v.required(p):
 		return ""
+	case factor < 3 && p.state.Grows:
+		return growing
 	case factor == 1 || factor == 2 && p.internal:
 		return fmt.Sprintf("the replication factor is %d; %s", factor, grow)
 	case factor > 2:
