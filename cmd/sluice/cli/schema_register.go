@@ -47,6 +47,7 @@ func (o *schemaFileFlags) read(e *env, file string) (s schemas.Schema, err error
 func (e *env) schemaRegisterCommand(url *string) *cobra.Command {
 	var o schemaFileFlags
 	var form, level string
+	var validate bool
 	cmd := &cobra.Command{
 		Use:   "register SUBJECT FILE",
 		Short: "Register a schema as the next version of a subject",
@@ -55,7 +56,7 @@ func (e *env) schemaRegisterCommand(url *string) *cobra.Command {
   sluice schema register orders-value order.proto --reference money.proto=money@1
   sluice schema register orders-value - --type json --compatibility FULL < order.json`,
 		Args: subjectArgs(1, 1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := o.read(e, args[1])
 			if err != nil {
 				return err
@@ -66,6 +67,12 @@ func (e *env) schemaRegisterCommand(url *string) *cobra.Command {
 						return err
 					}
 					e.say("set the compatibility of %s to %s", args[0], level)
+				}
+				if cmd.Flags().Changed("validate") {
+					if err := r.SetValidation(e.ctx, args[0], validate); err != nil {
+						return err
+					}
+					e.say("set validateNewSchemas of %s to %t", args[0], validate)
 				}
 				v, err := r.Register(e.ctx, args[0], s, o.normalize)
 				if err != nil {
@@ -84,6 +91,7 @@ func (e *env) schemaRegisterCommand(url *string) *cobra.Command {
 	o.register(cmd)
 	outputFlag(cmd, &form, "")
 	cmd.Flags().StringVar(&level, "compatibility", "", "first set the subject's `level`: NONE, or BACKWARD, FORWARD or FULL[_TRANSITIVE]")
+	cmd.Flags().BoolVar(&validate, "validate", false, "first set the subject's validateNewSchemas; --validate=false accepts invalid names and defaults")
 	return cmd
 }
 

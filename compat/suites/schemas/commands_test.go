@@ -63,6 +63,17 @@ func TestRegisterWarnsOfUnsupportedPattern(t *testing.T) {
 	})
 }
 
+func TestSchemaRegisterWithoutValidation(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.StartWithRegistry(t, 1, fewShards...)
+		file := schemaFile(s, "event.avsc", `{"type":"record","name":"Event","namespace":"com.acme.order-placed","fields":[]}`)
+		if r := s.Try("schema register event " + file); r.Status == 0 || !strings.Contains(r.Stderr, "schema register --validate=false") {
+			t.Errorf("got %+v", r)
+		}
+		s.Sluice("schema register event --validate=false " + file)
+	})
+}
+
 func TestSchemaCopy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		old, s, ctx := site.StartWithRegistry(t, 1, fewShards...), site.StartWithRegistry(t, 1, fewShards...), t.Context()

@@ -234,6 +234,12 @@ func (r *Registry) SetCompatibility(ctx context.Context, subject, level string) 
 	return about(subject, err)
 }
 
+// SetValidation sets validateNewSchemas for a subject.
+func (r *Registry) SetValidation(ctx context.Context, subject string, on bool) error {
+	_, err := call[json.RawMessage](ctx, r, http.MethodPut, "/config/"+segment(subject), map[string]bool{"validateNewSchemas": on})
+	return about(subject, err)
+}
+
 // Newest returns the latest version of each subject. With deleted, it adds the last version of each soft-deleted subject.
 func (r *Registry) Newest(ctx context.Context, deleted bool) (newest []Version, err error) {
 	subjects, err := r.Subjects(ctx, deleted)

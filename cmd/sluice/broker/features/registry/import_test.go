@@ -36,6 +36,8 @@ func TestImportedSchemasWork(t *testing.T) {
 		b, body := newController(t, feature.Level6).broker(t), schema(c.text, `"schemaType":"`+c.typ+`"`)
 		if got := b.send("POST /subjects/:.new:s/versions", body); strings.HasPrefix(got, "422") != c.flawed {
 			t.Errorf("%s as a new schema: %s", c.text, got)
+		} else if strings.Contains(got, "validateNewSchemas") != c.flawed {
+			t.Errorf("%s: the response does not name the way out: %s", c.text, got)
 		}
 		const found = `200 {"subject":"…","version":1,"id":7,`
 		b.run(

@@ -38,7 +38,7 @@ func (s State) Register(subject string, e Entry, normalize bool) (meta.SubjectVe
 		return existing, nil, nil
 	}
 	if c.parsed == nil || c.objection != nil && len(equals) == 0 && cfg.validatesNew() {
-		return v, nil, c.objection
+		return v, nil, c.rejection()
 	}
 	if v.Version, err = s.nextVersion(subject); err != nil {
 		return v, nil, err
@@ -58,6 +58,16 @@ func (s State) Register(subject string, e Entry, normalize bool) (meta.SubjectVe
 	}
 	cmd.Added = []meta.SubjectVersion{v}
 	return v, cmd, nil
+}
+
+// rejection is the objection, with the way around it if the schema is usable all the same.
+func (c *candidate) rejection() error {
+	if c.parsed == nil {
+		return c.objection
+	}
+	return Errorf(InvalidSchema, "%s. To accept it, set validateNewSchemas to false for the subject: "+
+		`PUT /config/SUBJECT with {"validateNewSchemas":false}, or sluice schema register --validate=false.`,
+		strings.TrimSuffix(c.objection.Error(), "."))
 }
 
 // registered returns the live version that has a candidate, as it was sent or with the metadata and rules that it has
@@ -268,7 +278,7 @@ func (s State) Check(subject string, version int32, e Entry, normalize bool) ([]
 	}
 	if c.objection != nil && cfg.validatesNew() && len(s.equals(c)) == 0 {
 		if _, known := s.scan(subject, c, false, true); !known {
-			return nil, c.objection
+			return nil, c.rejection()
 		}
 	}
 	if s.inherit(c, subject, &e, cfg); version == 0 {
