@@ -89,14 +89,20 @@ var remoteSchemes = map[string]struct{ sources, unused []string }{
 	"azblob": {[]string{"static", "workload-identity", "iam"}, []string{"region", "path.style", "access.key.id"}},
 }
 
+// The valid forms of the bucket's URL and of its endpoint.
+const (
+	remoteURLForm      = "s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://CONTAINER/PREFIX or file:///DIRECTORY"
+	remoteEndpointForm = "https://HOST:PORT or http://HOST:PORT"
+)
+
 // parseRemoteURL never quotes the value in its error, because a rejected URL may hold credentials.
-func parseRemoteURL(name, value string) (*url.URL, error) {
+func parseRemoteURL(name, value, form string) (*url.URL, error) {
 	u, err := url.Parse(value)
 	switch {
 	case err == nil && u.User != nil, strings.Contains(value, "@") && !strings.HasPrefix(value, "file:///"):
 		return nil, sentence(name + " must not contain credentials; use sluice.remote.access.key.id and sluice.remote.secret.access.key")
 	case err != nil:
-		return nil, sentence(name + " is not a URL")
+		return nil, sentence(name + " must be " + form)
 	case strings.ContainsAny(value, "?#"):
 		return nil, sentence(name + " must not have a query or fragment")
 	}
@@ -107,7 +113,7 @@ func checkRemoteURL(name, value string) error {
 	if value == "" {
 		return nil
 	}
-	u, err := parseRemoteURL(name, value)
+	u, err := parseRemoteURL(name, value, remoteURLForm)
 	if err != nil {
 		return err
 	}
@@ -115,7 +121,7 @@ func checkRemoteURL(name, value string) error {
 	switch {
 	case u.Scheme == "file" && u.Host == "" && path.IsAbs(prefix):
 	case u.Scheme == "file" || remoteSchemes[u.Scheme].sources == nil:
-		return sentence(name + " must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://CONTAINER/PREFIX or file:///DIRECTORY")
+		return sentence(name + " must be " + remoteURLForm)
 	case u.Scheme == "azblob" && !(containerName.MatchString(u.Host) && bucketName().MatchString(u.Host)):
 		return sentence(name + " must begin with a container name of 3 to 63 lowercase letters, digits and single dashes; " +
 			"set the account in sluice.remote.account")
@@ -131,9 +137,9 @@ func checkRemoteEndpoint(name, value string) error {
 	if value == "" {
 		return nil
 	}
-	u, err := parseRemoteURL(name, value)
+	u, err := parseRemoteURL(name, value, remoteEndpointForm)
 	if err == nil && (u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "") {
-		return sentence(name + " must be https://HOST:PORT or http://HOST:PORT")
+		return sentence(name + " must be " + remoteEndpointForm)
 	}
 	return err
 }

@@ -22,6 +22,7 @@ func TestRemoteSettings(t *testing.T) {
 		"sluice.remote.url=s3://HIDDEN1:HIDDEN/2@bucket/a":                                          "must not contain credentials",
 		"sluice.remote.url=s3://bucket/a?secret=HIDDEN2":                                            "query",
 		"sluice.remote.endpoint=https://HIDDEN1:HIDDEN2@host":                                       "must not contain credentials",
+		"sluice.remote.endpoint=127.0.0.1:9000":                                                     "https://HOST:PORT",
 		"sluice.remote.endpoint=host:9000":                                                          "https://HOST:PORT",
 		"sluice.remote.url=s3://host:9000/bucket":                                                   "bucket name",
 		"sluice.remote.url=s3://bucket/a/../b":                                                      "prefix",

@@ -44,6 +44,8 @@ type FileResult struct {
 	Leads []int32 `json:"leads,omitempty"`
 	// Stopped has the partitions whose uploads need an operator.
 	Stopped []int32 `json:"stopped,omitempty"`
+	// KeepsDeleted names the bucket's feature that keeps the data of deleted objects, if the topic has had objects there.
+	KeepsDeleted string `json:"keeps_deleted,omitempty"`
 	// KeySchemas has the schemas that the keys of values name, at most MaxKeySchemas. PlainKeys is true if a key names none.
 	KeySchemas []KeySchema `json:"key_schemas,omitempty"`
 	PlainKeys  bool        `json:"plain_keys,omitempty"`

@@ -12,6 +12,8 @@ var (
 	ErrNotFound = errors.New("object not found")
 	// ErrNotOwner means that a write or deletion was not sent, because this cluster is not known to own the prefix.
 	ErrNotOwner = errors.New("this cluster does not own the object storage prefix")
+	// ErrFull means that the store has rejected a write because of a quota or a lack of space.
+	ErrFull = errors.New("the bucket is full")
 )
 
 // Store is a prefix in an object store. Keys are relative to it and use slashes. It is safe for concurrent use.
@@ -36,6 +38,9 @@ type Body struct {
 	MD5    [16]byte
 	// CRC32C, if set, is the digest instead of MD5. It is only for a store for which VerifiesCRC is true.
 	CRC32C *uint32
+	// Announce, if set, receives the Expiry in the response to a successful write, before Put returns. A store whose
+	// responses never have one does not call it.
+	Announce func(Expiry)
 }
 
 // CRCVerifier is a Store that may accept Body.CRC32C, which takes far less CPU than an MD5.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/md5"
-	"fmt"
 	"hash/crc32"
 	"io"
 
@@ -46,7 +45,7 @@ func CopyObject(ctx context.Context, store bucket.Store, from, to bucket.Partiti
 			return bad
 		}
 	}
-	return fmt.Errorf("put %s: %w", to.DataKey(o.Name), err)
+	return requestError("put", to.DataKey(o.Name), err)
 }
 
 // verifiedMD5 returns the MD5 of an object that has the expected size and CRC.

@@ -31,7 +31,7 @@ func PutManifest(ctx context.Context, store bucket.Store, m *bucket.Manifest) (b
 		err = store.Put(ctx, key, bucket.Body{Reader: bytes.NewReader(data), Size: int64(len(data)), MD5: md5.Sum(data)})
 	}
 	if err != nil {
-		return bucket.Pointer{}, fmt.Errorf("put %s: %w", key, err)
+		return bucket.Pointer{}, requestError("put", key, err)
 	}
 	return m.Pointer(crc), nil
 }
@@ -116,7 +116,7 @@ func get(ctx context.Context, store bucket.Store, key string, offset, length int
 		err = read(body)
 	}
 	if err != nil {
-		return fmt.Errorf("get %s: %w", key, err)
+		return requestError("get", key, err)
 	}
 	return nil
 }
@@ -143,4 +143,12 @@ func fill(r io.Reader, data []byte) error {
 		}
 	}
 	return nil
+}
+
+// requestError names a request once. The errors of some stores begin with it.
+func requestError(op, key string, err error) error {
+	if strings.HasPrefix(err.Error(), op+" "+key) {
+		return err
+	}
+	return fmt.Errorf("%s %s: %w", op, key, err)
 }

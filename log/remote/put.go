@@ -40,6 +40,8 @@ type Input struct {
 	Schemas selector.Schemas
 	// FirstWrittenMs and WrittenMs are copied to the result.
 	FirstWrittenMs, WrittenMs int64
+	// Announce is that of bucket.Body.
+	Announce func(bucket.Expiry)
 	// ChunkBytes replaces the size of a chunk in tests.
 	ChunkBytes int
 }
@@ -58,11 +60,12 @@ func PutObject(ctx context.Context, store bucket.Store, p bucket.Partition, name
 	if err == nil {
 		content := pull(u.write)
 		body.Reader = content
+		body.Announce = in.Announce
 		err = store.Put(ctx, p.DataKey(name), body)
 		err = cmp.Or(content.close(), err)
 	}
 	if err != nil {
-		return bucket.Object{}, fmt.Errorf("put %s: %w", p.DataKey(name), err)
+		return bucket.Object{}, requestError("put", p.DataKey(name), err)
 	}
 	return u.object, nil
 }
