@@ -48,9 +48,13 @@ func (n *Node) bootstrapUsers(ctx context.Context) error {
 	return nil
 }
 
-// watchCredentials ends the sessions of a user or delegation token before its deletion is confirmed.
+// watchCredentials ends the sessions of a user or delegation token before its deletion is confirmed. A session of the
+// console is checked on each request, so it has to be forgotten only before a new image can lift its revocation.
 func (n *Node) watchCredentials(s *server.Server) {
 	n.controller.Subscribe(func(old, image *meta.Image) {
+		if image.ACLs() != old.ACLs() || !image.SharesCredentials(old) {
+			n.admin.EndRevokedSessions()
+		}
 		if image.SharesCredentials(old) {
 			return
 		}

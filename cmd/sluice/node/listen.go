@@ -51,7 +51,10 @@ func (n *Node) serve(ctx context.Context) error {
 		shared = n.cluster.shared
 	}
 	n.watchCredentials(s)
-	n.listeners.reloaded = func() { n.broker.EndRevokedSessions(s.OpenConns()) }
+	n.listeners.reloaded = func() {
+		n.broker.EndRevokedSessions(s.OpenConns())
+		n.admin.EndRevokedSessions()
+	}
 	n.listeners.startRetries(n.progress.Load().tasks, n.store.Jobs())
 	if err := n.listeners.start(s, shared); err != nil {
 		return errors.Join(err, s.Close())

@@ -74,9 +74,11 @@ func TestPermissionsAndSessionsInBubble(t *testing.T) {
 		admin.await("/security/authors", "view pub-all of topic public", "User:reader", "Running")
 		admin.get("/security/acls?q=pub").follow("Delete").want(200, "This stops view pub-all")
 
-		admin.post("/security/block", "name=reader").want(200, "View pub-all", `This denies "User:reader"`).submit().want(200, "Blocked user reader")
-		reader.await("/topics/public", "is blocked").want(403)
+		admin.post("/security/block", "name=reader").want(200, "View pub-all", `Clients lose access. This denies "User:reader"`).
+			submit().want(200, "Blocked user reader")
+		reader.await("/topics/public", "Your session has ended").submit("user=reader", "password=one").want(403, "is blocked")
 		admin.await("/security/blocked", "reader").follow("Unblock").submit().want(200, "Unblocked user reader")
+		reader.logIn("reader", "one")
 		reader.await("/topics/public", "in-public")
 
 		admin.post("/security/password?user=reader", "password=two", "repeated=two").want(200)

@@ -79,6 +79,18 @@ func (b *browser) sees(want ...string) {
 	eventually(b.t, func() string { return b.eval("document.body.innerText") }, want...)
 }
 
+// seesAfterReload is sees for a page that replaces itself, which makes a running script fail.
+func (b *browser) seesAfterReload(want ...string) {
+	b.t.Helper()
+	eventually(b.t, func() string {
+		text, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("document.body.innerText"))
+		if err != nil {
+			return err.Error()
+		}
+		return text
+	}, want...)
+}
+
 func (b *browser) click(selector string) {
 	b.t.Helper()
 	run(b, chromedp.Click(chromedp.CSS(selector)))

@@ -98,6 +98,10 @@ func TestSingleSignOn(t *testing.T) {
 	s.checkCallbacks()
 	s.checkCookies()
 
+	admin.post("/security/block", "name=bob").submit().want(200, "Blocked user bob")
+	bob.await("/topics", "Your session has ended")
+	eventually(t, func() string { return s.logIn("bob").text() }, "Login failed", "is blocked")
+
 	alice := s.logIn("alice").want(200, "User:alice")
 	admin.post("/security/password", "name=alice", "password=one", "repeated=one").want(200)
 	alice.await("/topics", "Log in with single sign-on") // The name now belongs to a local user.

@@ -87,12 +87,18 @@ func (h consoleHost) LogIn(r *http.Request, c console.Credentials) (console.User
 	}
 	if c.Token != "" {
 		id, rejected := h.s.logIn(r, src.Broker, credentials{mechanism: bearer, secret: c.Token})
-		return console.User{Principal: id.Principal, Expires: id.Expires}, rejected.forConsole()
+		if rejected != nil {
+			return console.User{}, rejected.forConsole()
+		}
+		return forSession(r, src.Broker, console.User{Principal: id.Principal, Expires: id.Expires})
 	}
 	users, name := src.Broker.Authn, strings.Clone(c.User) // The session must not retain the form, which holds the password.
 	stamp := users.PasswordStamp(name)
 	id, rejected := h.s.logIn(r, src.Broker, credentials{"Form", name, c.Password})
-	return console.User{Principal: id.Principal, Revoked: func() bool { return users.PasswordStamp(name) != stamp }}, rejected.forConsole()
+	if rejected != nil {
+		return console.User{}, rejected.forConsole()
+	}
+	return forSession(r, src.Broker, console.User{Principal: id.Principal, Revoked: func() bool { return users.PasswordStamp(name) != stamp }})
 }
 
 // CheckLogin implements console.Host.

@@ -49,9 +49,9 @@ func (h consoleHost) FinishSignOn(r *http.Request, login sso.Login) (console.Use
 		return console.User{}, failSignOn(r, b, err)
 	}
 	b.Logins.Add("HTTP", openID, authn.Succeeded)
-	return console.User{
+	return forSession(r, b, console.User{
 		Principal: id.Principal, Expires: id.Expires, DisplayName: id.DisplayName, Revoked: func() bool { return b.Authn.IsLocal(id.Principal) },
-	}, nil
+	})
 }
 
 // ownedByAddress lets the addresses take turns at the calls to the provider.

@@ -156,7 +156,7 @@ func deniedClients(r *request, added, removed []acl.Binding) (notices []block) {
 	}
 	d := access.WouldDeny(r.ctx, r.client, added, removed)
 	for _, line := range d.Warnings {
-		notices = append(notices, notice{warn, "Other users lose access.", sentence(line)})
+		notices = append(notices, notice{warn, "Clients lose access.", sentence(line)})
 	}
 	if len(d.Notes) > 0 {
 		notices = append(notices, notice{Tone: info, Text: strings.Join(d.Notes, " ")})

@@ -40,7 +40,7 @@ type User struct {
 	Expires   time.Time // zero if the credentials do not expire
 	// DisplayName is shown beside the principal. It may be empty.
 	DisplayName string
-	// Revoked, if set, reports whether the user's password has been set or changed since the login.
+	// Revoked, if set, reports whether the user is blocked, or its password differs from that at the login. It must not wait.
 	Revoked func() bool
 }
 
@@ -97,6 +97,8 @@ type Options struct {
 	NoRecords, NoTransactions bool
 }
 
+func (o *Options) hasLogin() bool { return o.Login || o.SingleSignOn != nil }
+
 // Console serves the pages.
 type Console struct {
 	o         Options
@@ -142,13 +144,11 @@ func (c *Console) public(h handler) http.Handler {
 
 // private serves a handler with a user and a client.
 func (c *Console) private(h handler) http.Handler {
-	return c.public(func(r *request) (_ *page, err error) {
-		if r.user, r.loggedIn = c.sessions.find(r.cookie(sessionCookie), r.now); !r.loggedIn {
-			if r.user, err = c.o.Host.Identify(r.http); errors.Is(err, ErrLoginRequired) {
-				return r.askForLogin()
-			} else if err != nil {
-				return nil, err
-			}
+	return c.public(func(r *request) (*page, error) {
+		if err := r.identify(); errors.Is(err, ErrLoginRequired) {
+			return r.askForLogin()
+		} else if err != nil {
+			return nil, err
 		}
 		peer, _ := netip.ParseAddrPort(r.http.RemoteAddr) // Without an address, anonymous users count as one.
 		memory.HoldFrom(r.ctx).SetOwner(memory.OwnerOf(r.user.Principal.String(), peer.Addr()))

@@ -5,6 +5,35 @@ import (
 	"strings"
 )
 
+// identify sets the user. A browser whose session has ended never becomes another user unasked: the anonymous user may
+// have more rights than the one that its open pages name.
+func (r *request) identify() (err error) {
+	r.user, r.loggedIn = r.console.sessions.find(r.cookie(sessionCookie), r.now)
+	switch {
+	case r.loggedIn:
+		return nil
+	case r.cookie(sessionCookie) != "" && r.console.o.hasLogin():
+		return ErrLoginRequired
+	}
+
+	r.user, err = r.console.o.Host.Identify(r.http)
+	return err
+}
+
+// afterSession tells a browser that its session has ended, and offers the user that it would be without a login.
+func (r *request) afterSession() []block {
+	cookie := r.cookie(sessionCookie)
+	if _, open := r.console.sessions.find(cookie, r.now); open || cookie == "" || r.posted() {
+		return nil
+	}
+
+	blocks := []block{notice{Tone: info, Text: "Your session has ended."}}
+	if user, err := r.console.o.Host.Identify(r.http); err == nil {
+		blocks = append(blocks, &form{URL: address("/logout", "next", localPath(r.get("next"))), Submit: "Continue as " + visible(user.Principal.String())})
+	}
+	return blocks
+}
+
 func (r *request) askForLogin() (*page, error) {
 	if !r.background() {
 		return r.redirect(address("/login", "next", r.with()))
@@ -16,13 +45,13 @@ func (r *request) askForLogin() (*page, error) {
 
 func logIn(r *request) (*page, error) {
 	o := &r.console.o
-	if !o.Login && o.SingleSignOn == nil {
+	if !o.hasLogin() {
 		return r.redirect("/")
 	}
 	if err := r.parseForm(maxLoginBytes); err != nil {
 		return nil, err
 	}
-	p := &page{Title: "Log in", Subtitle: "Use the credentials of a Kafka client."}
+	p := &page{Title: "Log in", Subtitle: "Use the credentials of a Kafka client.", Blocks: r.afterSession()}
 	if o.SingleSignOn != nil {
 		p.Subtitle, p.Actions = "", []link{r.signOnLink(r.get("next"))}
 	}
@@ -33,7 +62,7 @@ func logIn(r *request) (*page, error) {
 		if o.SingleSignOn != nil && !r.posted() {
 			return p, nil
 		}
-		return nil, err
+		return p, err
 	}
 
 	tokens := r.console.o.Host.AcceptsTokens()
@@ -75,5 +104,8 @@ func localPath(next string) string {
 func logOut(r *request) (*page, error) {
 	r.console.sessions.close(r.cookie(sessionCookie))
 	r.setCookie(sessionCookie, "")
+	if next := r.http.URL.Query().Get("next"); next != "" {
+		return r.redirect(localPath(next))
+	}
 	return r.redirect("/login")
 }

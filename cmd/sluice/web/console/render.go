@@ -90,7 +90,7 @@ func (r *request) frame(p *page) *frame {
 	first, _, _ := strings.Cut(r.http.URL.Path[1:], "/")
 	f := &frame{
 		page: p, Section: "/" + strings.TrimSuffix(first, "-new"), URL: r.with(), User: r.user.Principal.String(), Version: o.Version,
-		ReadOnly: o.ReadOnly, CanLogIn: o.Login || o.SingleSignOn != nil, CanLogOut: r.loggedIn, Groups: r.user.Principal.Groups().Names(),
+		ReadOnly: o.ReadOnly, CanLogIn: o.hasLogin(), CanLogOut: r.loggedIn, Groups: r.user.Principal.Groups().Names(),
 		DisplayName: r.user.DisplayName,
 	}
 	if f.User != "" {

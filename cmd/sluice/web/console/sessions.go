@@ -26,6 +26,8 @@ type session struct {
 	user User
 }
 
+func (s session) revoked() bool { return s.user.Revoked != nil && s.user.Revoked() }
+
 // open returns the cookie of a new session. At a limit it closes the oldest session.
 func (s *sessions) open(u User, now time.Time) string {
 	if end := now.Add(sessionLifetime); u.Expires.IsZero() || u.Expires.After(end) {
@@ -58,18 +60,29 @@ func withCookie(cookie string) func(session) bool {
 func (s *sessions) find(cookie string, now time.Time) (User, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if i := slices.IndexFunc(s.all, withCookie(cookie)); i >= 0 {
-		if u := s.all[i].user; now.Before(u.Expires) && (u.Revoked == nil || !u.Revoked()) {
-			return u, true
-		}
+	i := slices.IndexFunc(s.all, withCookie(cookie))
+	if i < 0 || !now.Before(s.all[i].user.Expires) || s.all[i].revoked() {
+		return User{}, false
 	}
-	return User{}, false
+	return s.all[i].user, true
 }
 
 func (s *sessions) close(cookie string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.all = slices.DeleteFunc(s.all, withCookie(cookie))
+}
+
+// EndRevokedSessions forgets the sessions that are revoked now. The host calls it before each change that may undo a
+// revocation, such as an unblock, so that no session comes back. A nil console has none.
+func (c *Console) EndRevokedSessions() {
+	if c == nil {
+		return
+	}
+
+	c.sessions.mu.Lock()
+	defer c.sessions.mu.Unlock()
+	c.sessions.all = slices.DeleteFunc(c.sessions.all, session.revoked)
 }
 
 // Users returns the user of each open session. A nil console has none.
@@ -81,7 +94,7 @@ func (c *Console) Users(now time.Time) (users []User) {
 	c.sessions.mu.Lock()
 	defer c.sessions.mu.Unlock()
 	for _, s := range c.sessions.all {
-		if now.Before(s.user.Expires) {
+		if now.Before(s.user.Expires) && !s.revoked() {
 			users = append(users, s.user)
 		}
 	}
