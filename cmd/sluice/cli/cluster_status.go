@@ -52,8 +52,8 @@ func (e *env) clusterPageText(w io.Writer, wide bool, pages []cluster.StatusRepo
 		{head: "ADDRESS", cell: func(b cluster.BrokerStatus) string { return orDash(b.Address) }},
 		{head: "RACK", cell: func(b cluster.BrokerStatus) string { return orDash(b.Rack) }},
 		{head: "STATE", cell: func(b cluster.BrokerStatus) string {
-			if b.Draining {
-				return b.State + ", drained"
+			if drain := b.DrainState(); drain != "" {
+				return b.State + ", " + drain
 			}
 			return b.State
 		}},

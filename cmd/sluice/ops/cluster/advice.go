@@ -122,8 +122,16 @@ func (v *View) partitionAdvice(p *Partition) string {
 		return "start every replica of %s; if that does not help, enlarge the full disks, or delete records that are no longer needed"
 	case p.Leaderless() && len(p.state.Eligible) == 1:
 		return "only broker " + joinIDs(p.state.Eligible) + " has all records of %s; the other replica waits for it"
+	case v.classify(p) == underMinISR && v.leaderIsStricter(p):
+		return fmt.Sprintf("broker %d leads %%s with min.insync.replicas=%d, which is higher than on another broker; "+
+			`if that is not intended, correct it with "sluice config set broker %[1]d"`, p.Leader, p.minISR)
 	}
 	return ""
+}
+
+// leaderIsStricter reports whether another broker would accept writes with the replicas that are in sync.
+func (v *View) leaderIsStricter(p *Partition) bool {
+	return p.inheritsMinISR && slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.minISR() > 0 && b.minISR() <= len(p.InSync) })
 }
 
 func (v *View) corruptReplicas(p *Partition) []int32 {

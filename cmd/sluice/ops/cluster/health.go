@@ -108,7 +108,7 @@ func (v *View) classify(p *Partition) string {
 	switch {
 	case p.Leaderless():
 		return leaderless
-	case p.underMinISR():
+	case p.underMinISR() && len(p.InSync) < v.required(p):
 		return underMinISR
 	case len(p.InSync) < v.quorum(p):
 		return noQuorum

@@ -137,7 +137,7 @@ func (b *Broker) probe(whole context.Context, c *ops.Client, partitions int) err
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)),
 		ConfigNames: []string{
-			drainKey, cordonKey, balancerKey, reserveKey, config.UnconfirmedKey, CopyRateKey, kafkaThrottleKey, config.MinFreeKey,
+			drainKey, cordonKey, balancerKey, reserveKey, config.UnconfirmedKey, CopyRateKey, kafkaThrottleKey, config.MinFreeKey, minISRKey,
 		},
 	}}
 	resp, err := req.RequestWith(ctx, at)

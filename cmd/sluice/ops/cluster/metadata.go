@@ -25,6 +25,7 @@ const (
 	balancerKey    = "sluice.balancer.enable"
 	reserveKey     = "sluice.disk.reserve.bytes"
 	ackedGroupsKey = "retention.acked.groups"
+	minISRKey      = "min.insync.replicas"
 )
 
 // Reassignments holds the partitions that are being reassigned.
@@ -120,7 +121,7 @@ func topicSettings(ctx context.Context, b *kgo.Broker, topics []kmsg.MetadataRes
 		if len(t.Partitions) > 0 {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: text(t.Topic),
-				ConfigNames: []string{"min.insync.replicas", config.ViewSource, ackedGroupsKey, config.LeaderRacksKey},
+				ConfigNames: []string{minISRKey, config.ViewSource, ackedGroupsKey, config.LeaderRacksKey},
 			})
 		}
 	}
@@ -141,6 +142,7 @@ func (v *View) addTopicSettings(settings []kmsg.DescribeConfigsResponseResource)
 	v.ackedGroups = make(map[string][]string)
 	minISR, views := make(map[string]int), make(map[string]bool)
 	racks := make(map[string][]string)
+	inherits := make(map[string]bool)
 	for _, r := range settings {
 		if r.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			v.DeniedTopics = append(v.DeniedTopics, r.ResourceName)
@@ -160,12 +162,14 @@ func (v *View) addTopicSettings(settings []kmsg.DescribeConfigsResponseResource)
 				racks[r.ResourceName] = strings.Split(value, ",")
 			default:
 				minISR[r.ResourceName], _ = strconv.Atoi(value) // The broker has validated it.
+				inherits[r.ResourceName] = s.Source != kmsg.ConfigSourceDynamicTopicConfig
 			}
 		}
 	}
 	v.Partitions = slices.DeleteFunc(v.Partitions, func(p Partition) bool { return views[p.Topic] })
 	for i := range v.Partitions {
 		v.Partitions[i].minISR = max(1, minISR[v.Partitions[i].Topic])
+		v.Partitions[i].inheritsMinISR = inherits[v.Partitions[i].Topic]
 		v.Partitions[i].LeaderRacks = racks[v.Partitions[i].Topic]
 	}
 	return nil

@@ -38,7 +38,19 @@ type BrokerStatus struct {
 	Replicas   int    `json:"replicas"` // of partitions, in sync or not
 	InSync     int    `json:"in_sync"`
 
-	silent bool // it did not respond
+	silent  bool // it did not respond
+	drained bool // it is marked for a drain, and known to have no replicas
+}
+
+// DrainState returns "drained", "draining" while replicas may be left, or "".
+func (b BrokerStatus) DrainState() string {
+	switch {
+	case b.drained:
+		return "drained"
+	case b.Draining:
+		return "draining"
+	}
+	return ""
 }
 
 // Condition is State in the words of health: a fenced broker that does not respond is down.
@@ -88,6 +100,8 @@ func (v *View) status() StatusReport {
 		row := BrokerStatus{ID: b.ID, Address: b.Address, Rack: b.Rack, State: b.State, Draining: b.Draining,
 			Controller: b.ID == v.Controller, silent: b.Problem != ""}
 		row.Replicas = v.ReplicaCount(b.ID)
+		empty := v.Assigned != nil && v.Assigned[b.ID].Replicas == 0 && row.Replicas == 0
+		row.drained = (b.Draining && empty) || slices.Contains(v.retired, b.ID)
 		row.Leads = len(v.Where(func(p *Partition) bool { return p.Leader == b.ID }))
 		row.InSync = len(v.Where(func(p *Partition) bool { return slices.Contains(p.InSync, b.ID) }))
 		p.Brokers = append(p.Brokers, row)
@@ -122,7 +136,8 @@ func (v *View) notes() (notes []string) {
 			count(n, "topic"), wording.SomeOf(v.DeniedTopics)))
 	}
 	if slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.denied }) {
-		notes = append(notes, "low disk space, draining and suspended retention are not checked without the DescribeConfigs permission on the cluster")
+		notes = append(notes, "low disk space, draining and suspended retention are not checked without the DescribeConfigs permission on the cluster, "+
+			"nor is a broker's own min.insync.replicas")
 	}
 	return notes
 }

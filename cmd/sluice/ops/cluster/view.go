@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -72,6 +73,15 @@ type Broker struct {
 
 func (b *Broker) diskFull() bool { return b.free < b.reserve }
 
+// minISR returns the broker's default of min.insync.replicas, or 0 if it is unknown.
+func (b *Broker) minISR() int {
+	n, _ := strconv.Atoi(b.settings[minISRKey]) // The broker has validated it.
+	return n
+}
+
+// KnownUndrained reports whether the broker has said that it is not drained. One that is down says nothing.
+func (b *Broker) KnownUndrained() bool { return b.settings[drainKey] == "false" }
+
 // Disk returns the broker's space for records, or the zero Disk if it is unknown.
 func (b *Broker) Disk() placement.Disk {
 	if b.capacity <= 0 {
@@ -117,6 +127,7 @@ type Partition struct {
 
 	adding, removing []int32
 	minISR           int
+	inheritsMinISR   bool // the topic does not set it, so the leader's value applies
 	internal         bool
 	leaderDown       bool
 	state            calls.ReplicaState
@@ -255,6 +266,9 @@ func (v *View) merge() {
 			p.leaderDown = !running || len(p.InSync) == 0
 			if state, ok := leader.replicas[p.Name]; ok {
 				p.state = state
+			}
+			if p.inheritsMinISR && leader.minISR() > 0 {
+				p.minISR = leader.minISR()
 			}
 		}
 	}
