@@ -65,15 +65,26 @@ func (e *env) clusterUndrainCommand() *cobra.Command {
 				if err := reassign.SetDrained(ctx, c.service(), v.View, brokers, false); err != nil {
 					return err
 				}
-				if v.Sluice {
-					e.say("broker %s can host replicas again", ids(brokers))
-				} else {
-					e.say("nothing to undo: this cluster does not track drained brokers; "+
-						"run \"sluice cluster rebalance\" to assign replicas to broker %s", ids(brokers))
-				}
+				e.reportUndrain(v.View, brokers)
 				return nil
 			})
 		},
+	}
+}
+
+func (e *env) reportUndrain(v *cluster.View, brokers []int32) {
+	if !v.Sluice {
+		e.say("nothing to undo: this cluster does not track drained brokers; "+
+			"run \"sluice cluster rebalance\" to assign replicas to broker %s", ids(brokers))
+		return
+	}
+
+	changed, unchanged := reassign.SplitUndrain(v, brokers)
+	if len(changed) > 0 {
+		e.say("broker %s can host replicas again", ids(changed))
+	}
+	if len(unchanged) > 0 {
+		e.say("nothing changed for broker %s, which was not drained", ids(unchanged))
 	}
 }
 

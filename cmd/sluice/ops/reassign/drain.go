@@ -172,6 +172,19 @@ func checkUnlisted(v *cluster.View, dirs []logdirs.Dir, brokers []int32) error {
 	return nil
 }
 
+// SplitUndrain separates the brokers that an undrain may change from those that are known not to be drained.
+// The brokers must be in the view.
+func SplitUndrain(v *cluster.View, brokers []int32) (changed, unchanged []int32) {
+	for _, id := range brokers {
+		if v.Broker(id).KnownUndrained() {
+			unchanged = append(unchanged, id)
+		} else {
+			changed = append(changed, id)
+		}
+	}
+	return changed, unchanged
+}
+
 // SetDrained marks brokers as drained, or removes the mark. It does nothing on Kafka, which would ignore the setting.
 func SetDrained(ctx context.Context, c *ops.Client, v *cluster.View, brokers []int32, drained bool) error {
 	if !v.Sluice {

@@ -77,7 +77,7 @@ func Next(v *cluster.View, sizes Sizes, rates Rates, draining []int32) Plan {
 	next := placement.Next(c, limits)
 	plan := planOf(next, sizes)
 	if rates.known {
-		plan.Traffic = next.Traffic
+		plan.Traffic = withoutDown(v, next.Traffic)
 	}
 	if rates.Problem != "" {
 		plan.Held = append(plan.Held, "the plan ignores traffic: "+rates.Problem)
@@ -91,6 +91,16 @@ func Next(v *cluster.View, sizes Sizes, rates Rates, draining []int32) Plan {
 		plan.Moves[i].Degraded = degraded[m.Name()] && len(m.Added()) == 0
 	}
 	return plan
+}
+
+// withoutDown clears the traffic of brokers that are down. The planner counts it by their replicas, because it expects them back.
+func withoutDown(v *cluster.View, all []placement.Traffic) []placement.Traffic {
+	for i, t := range all {
+		if b := v.Broker(int32(t.Broker)); b.State == cluster.Fenced && b.Problem != "" {
+			all[i] = placement.Traffic{Broker: t.Broker}
+		}
+	}
+	return all
 }
 
 // Rebalance returns the plan of an operator's command. Unlike the controller, it does not wait for saturated disks.
@@ -126,9 +136,9 @@ func planOf(next placement.Plan, sizes Sizes) Plan {
 	}
 	for _, h := range next.Held {
 		text := h.String()
-		if h.Why == placement.WhyAway {
+		if h.Why == placement.WhyAway { // A drain is not always the remedy, because it needs a spare broker.
 			text = fmt.Sprintf("waiting for broker %d, which is down and hosts %s; if it has failed permanently, "+
-				"run \"sluice cluster drain %d\" to re-replicate its partitions", h.Broker, wording.Count(int64(h.Partitions), "replica"), h.Broker)
+				`see "Replace a dead broker" in "sluice docs operate/maintain"`, h.Broker, wording.Count(int64(h.Partitions), "replica"))
 		}
 		if h.Why == placement.WhyNoBroker {
 			text += `, or lower the replication factor with "sluice topic set-replicas"`

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/logdirs"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/reassign"
 )
@@ -37,10 +38,10 @@ func balancePage(r *request) (*page, error) {
 	for _, reason := range firstPage(held, plan.Held) {
 		held.add(long(sentence(reason)))
 	}
-	return p.add(trafficTable(&plan)).add(moves.unlessEmpty()...).add(held.unlessEmpty()...), nil
+	return p.add(trafficTable(v, &plan)).add(moves.unlessEmpty()...).add(held.unlessEmpty()...), nil
 }
 
-func trafficTable(plan *reassign.Plan) *table {
+func trafficTable(v *cluster.View, plan *reassign.Plan) *table {
 	t := newTable("Traffic", "Broker", "Serves now", "Serves after the plan", "Writes now", "Writes after the plan")
 	t.Empty = empty{"The traffic is not available", "It needs a cluster of several brokers, and the Describe permission on it."}
 
@@ -51,7 +52,8 @@ func trafficTable(plan *reassign.Plan) *table {
 
 	rate := func(n float64) cell { return gauge(size(int64(n))+"/s", int64(n), int64(most)) }
 	for _, b := range plan.Traffic {
-		t.add(brokerCell(int32(b.Broker)), rate(b.Served), rate(b.ServedAfter), rate(b.Written), rate(b.WrittenAfter))
+		id := int32(b.Broker)
+		t.add(brokerCell(id).linkedIf(v.Broker(id).State == cluster.Up), rate(b.Served), rate(b.ServedAfter), rate(b.Written), rate(b.WrittenAfter))
 	}
 	return t
 }

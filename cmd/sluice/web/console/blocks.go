@@ -155,7 +155,15 @@ type box struct {
 
 type bar struct{ Part, Whole int64 }
 
-func text(s string) cell           { return cell{Text: s} }
+// text keeps a cell on one line, unless it would push other columns out of view.
+func text(s string) cell {
+	const widest = 48
+	if len(s) > widest {
+		return long(s)
+	}
+	return cell{Text: s}
+}
+
 func long(s string) cell           { return cell{Text: s, Class: "wrap"} }
 func code(s string) cell           { return cell{Text: s, Class: "wrap mono"} }
 func number(s string) cell         { return cell{Text: s, Class: "number"} }
@@ -168,6 +176,14 @@ func gauge(s string, n, of int64) cell {
 
 func (c cell) noting(note string) cell {
 	c.Note = note
+	return c
+}
+
+// linkedIf drops the cell's link unless its target is available.
+func (c cell) linkedIf(available bool) cell {
+	if !available {
+		c.URL = ""
+	}
 	return c
 }
 

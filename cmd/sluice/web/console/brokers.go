@@ -65,11 +65,11 @@ func brokerList(r *request) (*page, error) {
 			state.Badges = append(state.Badges, badge{"controller", info})
 		}
 		drain := to("Drain", address("/brokers/drain", "name", digits(b.ID)))
-		if b.Draining {
+		if b.DrainState() != "" {
 			drain = to("Undrain", drain.URL+"&undo=on")
-			state.Badges = append(state.Badges, badge{"draining", warn})
+			state.Badges = append(state.Badges, badge{b.DrainState(), warn})
 		}
-		t.add(brokerCell(b.ID), state, code(cmp.Or(b.Address, absent)), text(cmp.Or(b.Rack, absent)),
+		t.add(brokerCell(b.ID).linkedIf(b.State == cluster.Up), state, code(cmp.Or(b.Address, absent)), text(cmp.Or(b.Rack, absent)),
 			gauge(count(b.Leads), int64(b.Leads), int64(status.Partitions.All)), number(count(b.InSync)+" of "+count(b.Replicas)),
 			actionCell(r.clusterChanges(len(status.Brokers), drain)))
 		if d, ok := dirs[b.ID]; ok {

@@ -35,6 +35,10 @@ func overview(r *request) (*page, error) {
 	busiest, behind := newTable("Busiest topics", "Topic", "In"), newTable("Groups with the most lag", "Group", "Lag")
 	busiest.Empty, behind.Empty = empty{"No traffic", "Topics appear here while they receive records."},
 		empty{"No samples yet", "Groups with committed offsets appear here within seconds."}
+	if len(now.Missing)+len(now.Coverage.Lost) > 0 {
+		busiest.Empty = empty{"Not known", "The samples of a broker are missing."}
+		behind.Empty = busiest.Empty
+	}
 	for _, name := range q.Topics {
 		rate := report.Rate(activity.BytesIn, name)
 		busiest.add(linked(name, topicURL(name)), trend(latest(rate, byteRate), rate))

@@ -214,6 +214,10 @@ func drainBroker(r *request) (*dialog, error) {
 	d := &dialog{title: "Drain " + broker, back: to("Brokers", "/brokers"), plan: func() (*change, error) { return c, nil }}
 	if r.has("undo") {
 		d.title, c.warning, c.done = "Undrain "+broker, "The broker can receive replicas and leaderships again.", "Undrained "+broker+"."
+		if changed, _ := reassign.SplitUndrain(v, ids); len(changed) == 0 {
+			c.warning = "The broker is not drained, so this changes nothing."
+			c.done = "Nothing changed for " + broker + ", which was not drained."
+		}
 		return d, nil
 	}
 	c.done, c.next = "Started to drain "+broker+".", reassignmentsURL

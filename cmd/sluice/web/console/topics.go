@@ -226,15 +226,19 @@ func topicPartitions(r *request) (*page, error) {
 
 func placement(d *topics.Detail) *table {
 	leaders, replicas := map[int32]int64{}, map[int32]int64{}
+	serving := map[int32]bool{}
 	for _, p := range d.PartitionList {
 		leaders[p.Leader]++
+		for _, id := range p.InSync {
+			serving[id] = serving[id] || p.Leader >= 0
+		}
 		for _, id := range p.Replicas {
 			replicas[id]++
 		}
 	}
 	t, all := newTable("Placement", "Broker", "Leaders", "Replicas"), int64(d.Partitions)
 	for _, id := range slices.Sorted(maps.Keys(replicas)) {
-		t.add(brokerCell(id), gauge(count(leaders[id]), leaders[id], all), gauge(count(replicas[id]), replicas[id], all))
+		t.add(brokerCell(id).linkedIf(serving[id]), gauge(count(leaders[id]), leaders[id], all), gauge(count(replicas[id]), replicas[id], all))
 	}
 	return t
 }
