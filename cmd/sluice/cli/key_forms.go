@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -26,12 +25,9 @@ func (e *env) sampleKeys(m *keyforms.Mapper, c *ops.Client) {
 	m.Sample(ctx, c)
 }
 
-// searchKey is search for a key that is given as text. Every key with a schema prints as JSON. A number is more often
-// a plain key, so it is mapped only if it is not found.
+// searchKey is search for a key that is given as text. Every key with a schema prints as JSON. A number or a word is
+// more often a plain key, so it is mapped only if it is not found.
 func (e *env) searchKey(ctx context.Context, c *client, q ask.Query, show *foundPrinter) (*ask.Answer, error) {
-	if !json.Valid(q.Value) {
-		return e.search(ctx, c, q, show)
-	}
 	var plain *ask.Answer
 	if !keyforms.IsStructured(q.Value) {
 		var err error
@@ -46,7 +42,7 @@ func (e *env) searchKey(ctx context.Context, c *client, q ask.Query, show *found
 		mapper.Registry = func() (*schemas.Registry, error) { return named.Registry(), nil }
 	}
 	e.sampleKeys(mapper, c.service())
-	forms, err := mapper.Forms(q.Value)
+	forms, err := mapper.LookupForms(q.Value)
 	switch {
 	case errors.Is(err, keyforms.ErrNoMatch): // Then no record is the right result.
 		e.warn("key %q: %v", q.Value, keyforms.ErrNoMatch)

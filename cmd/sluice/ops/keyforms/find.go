@@ -2,10 +2,31 @@ package keyforms
 
 import (
 	"cmp"
+	"encoding/json"
+	"encoding/json/jsontext"
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
+
+// LookupForms is Forms for a search, which changes nothing and may therefore guess: a text that has a schema only as a
+// JSON string needs no quotes.
+func (m *Mapper) LookupForms(text []byte) ([][]byte, error) {
+	if m.CheckQuotes(text) != nil {
+		quoted, err := jsontext.AppendQuote(nil, text)
+		if err != nil {
+			return [][]byte{text}, nil // It is not UTF-8, so no schema has it as a string.
+		}
+		forms, err := m.Forms(quoted)
+		forms[0] = text
+		return forms, err
+	}
+
+	if !json.Valid(text) {
+		return [][]byte{text}, nil
+	}
+	return m.Forms(text)
+}
 
 // Find runs a lookup for each form of a key, and merges the records, newest first. With q.Latest it keeps one. The
 // result has no cursor, because each form has its own.

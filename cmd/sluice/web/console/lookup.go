@@ -3,7 +3,6 @@ package console
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -42,7 +41,7 @@ func lookUp(r *request) (*page, error) {
 		return p, err
 	}
 	textKey := !r.has("header") && cmp.Or(r.get("encoding"), string(ask.Text)) == string(ask.Text)
-	if textKey && q.Next == "" && json.Valid(q.Value) && (len(answer.Records) == 0 || keyforms.IsStructured(q.Value)) {
+	if textKey && q.Next == "" && (len(answer.Records) == 0 || keyforms.IsStructured(q.Value)) {
 		if answer, err = lookUpForms(r, p, q, answer); err != nil {
 			return p, err
 		}
@@ -83,7 +82,7 @@ func lookUpForms(r *request, p *page, q ask.Query, plain *ask.Answer) (*ask.Answ
 	}
 	mapper := keyforms.Mapper{Topic: q.Topic, Registry: func() (*schemas.Registry, error) { return registry, nil }}
 	mapper.Sample(r.ctx, r.client)
-	forms, err := mapper.Forms(q.Value)
+	forms, err := mapper.LookupForms(q.Value)
 	if err != nil {
 		p.add(notice{warn, "The key may be stored in another form.", "The topic's keys have a schema. Open a record and follow its Key history."})
 	}

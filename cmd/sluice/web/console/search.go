@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -103,7 +104,13 @@ func (s *recordSearch) matcher(partition int32) browse.Matcher {
 
 func (s *recordSearch) textMatcher() browse.Matcher {
 	wanted := []byte(strings.ToLower(s.text))
-	contains := func(b []byte) bool { return bytes.Contains(bytes.ToLower(b), wanted) }
+	contains := func(b []byte) bool {
+		if bytes.Contains(bytes.ToLower(b), wanted) {
+			return true
+		}
+		hasEscapes := bytes.Contains(b, []byte(`\u`)) || bytes.Contains(b, []byte(`\/`))
+		return hasEscapes && bytes.Contains(bytes.ToLower(withoutEscapes(b)), wanted)
+	}
 	return func(rec *batch.Record) (_ bool, undecodable error) {
 		for _, part := range []schemas.Part{schemas.Key, schemas.Value} {
 			var b []byte
@@ -121,6 +128,20 @@ func (s *recordSearch) textMatcher() browse.Matcher {
 		}
 		return false, undecodable
 	}
+}
+
+// jsonEscapes matches the escapes that JSON writers choose differently, and a backslash, whose successor begins no escape.
+var jsonEscapes = regexp.MustCompile(`(\\u[0-9a-fA-F]{4})+|\\[\\/]`)
+
+// withoutEscapes returns JSON as a person would type it: Python writes Müller as M\u00fcller, and PHP writes a/b as a\/b.
+func withoutEscapes(b []byte) []byte {
+	return jsonEscapes.ReplaceAllFunc(b, func(escapes []byte) []byte {
+		var text string
+		if err := json.Unmarshal([]byte(`"`+string(escapes)+`"`), &text); err != nil {
+			return escapes
+		}
+		return []byte(text)
+	})
 }
 
 // storedFields makes field() and key_field() read the stored record, while the rest of a filter reads the decoded one.
