@@ -43,7 +43,9 @@ func (e *env) localUpCommand() *cobra.Command {
 later starts, and KAFKA_* environment variables are ignored. A larger -n adds brokers.
 The internal topics of groups, queues and transactions get one partition per initial broker, and at least 3.
 Waits until all brokers are ready, for at most --timeout (30 s by default). On failure, the command stops the
-brokers that it started.`,
+brokers that it started.
+Each broker also binds its port plus 100 for its peers, and plus 200 for HTTP. Whatever --port says, the schema
+registries take 8081, 8082 and so on, or other ports if those are in use.`,
 		Example: `  sluice local up
   sluice local up -n 5 --port 19092 --override num.partitions=6
   sluice local up -n 3 --data ./demo -o json
