@@ -126,7 +126,11 @@ func (q *Query) online(topic kadm.TopicDetail, page *Page) (online []int32) {
 			online = append(online, n)
 			continue
 		}
-		page.Offline, page.Ends[n] = append(page.Offline, n), q.After[n]
+		page.Offline = append(page.Offline, n)
+		page.Ends[n] = q.After[n] // A partition that After lacks is new.
+		if q.After == nil {
+			page.Ends[n] = UnknownEnd
+		}
 		if at, ok := q.Resume[n]; ok {
 			page.Next[n] = at
 		}

@@ -3,6 +3,7 @@ package browse
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,9 @@ import (
 
 // Cursor holds an offset for each partition.
 type Cursor map[int32]int64
+
+// UnknownEnd is the end of a partition that had no leader. In Query.After it selects no record, and the page has the real end.
+const UnknownEnd = math.MaxInt64
 
 // String returns a form that needs no escaping in a URL, such as 0-12.1-40.
 func (c Cursor) String() string {

@@ -32,6 +32,7 @@ type recordList struct {
 	Empty                 empty
 	Actions, Pages        []link
 	TailURL, After        string
+	Offline               string // lists the partitions without a leader
 }
 
 type recordRow struct {

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"maps"
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
@@ -21,6 +23,7 @@ import (
 const (
 	maxRecords   = 500
 	tailRecords  = 200
+	maxTailRows  = 1000 // as in tail.js
 	scanTime     = 3 * time.Second
 	maxLinkBytes = 14 << 10 // The URL shares the limit of the headers with a token.
 )
@@ -59,11 +62,17 @@ func (r *request) position(choice string) (offsets.Position, error) {
 
 func (r *request) browseQuery() (browse.Query, *recordSearch, error) {
 	from, fromErr := r.position(cmp.Or(r.get("from"), "oldest"))
-	limit, limitErr := r.integer("limit", pageSize, 1, maxRecords)
+	after, afterErr := browse.ParseCursor(r.get("after"))
+	most := int64(maxRecords)
+	if after != nil {
+		most = maxTailRows
+	}
+	limit, limitErr := r.integer("limit", pageSize, 1, most)
 	partition, partitionErr := r.integer("partition", -1, 0, math.MaxInt32)
 	resume, resumeErr := browse.ParseCursor(r.get("cursor"))
 	q := browse.Query{
-		Topic: r.topic(), Resume: resume, NewestFirst: !r.has("from"), Uncommitted: r.has("uncommitted"), Limit: int(limit), ScanFor: scanTime,
+		Topic: r.topic(), After: after, Resume: resume, NewestFirst: !r.has("from"), Uncommitted: r.has("uncommitted"),
+		Limit: int(limit), ScanFor: scanTime,
 	}
 	if resume == nil { // A relative position such as -1h has moved since the first page.
 		q.From = from
@@ -75,7 +84,7 @@ func (r *request) browseQuery() (browse.Query, *recordSearch, error) {
 	if search != nil {
 		q.Matcher = search.matcher
 	}
-	return q, search, cmp.Or(searchErr, fromErr, limitErr, partitionErr, resumeErr)
+	return q, search, cmp.Or(searchErr, fromErr, limitErr, partitionErr, resumeErr, afterErr)
 }
 
 func topicRecords(r *request) (*page, error) {
@@ -96,7 +105,7 @@ func topicRecords(r *request) (*page, error) {
 		return p, err
 	}
 	if r.has("download") {
-		if err := found.Undecided.Err(); errors.Is(err, selector.ErrUnknownSchema) {
+		if err := checkExport(&q, found); err != nil {
 			return p, err
 		}
 		return export(r, found.Records)
@@ -104,9 +113,6 @@ func topicRecords(r *request) (*page, error) {
 	list := browsedList(r, &q, found)
 	if search != nil {
 		search.describe(p, list, found, d.ViewOf == "")
-	}
-	if len(found.Offline) > 0 {
-		p.add(notice{warn, "Some records are missing.", "Partitions without a leader: " + idList(found.Offline) + "."})
 	}
 	if found.Unfinished {
 		p.add(notice{info, "The search is not finished.", plural(found.Remaining, "offset") + " remain. The next page continues it."})
@@ -120,17 +126,57 @@ func topicRecords(r *request) (*page, error) {
 	return p.add(list), nil
 }
 
+// checkExport refuses a file that would silently lack records of the page.
+func checkExport(q *browse.Query, found *browse.Page) error {
+	if err := found.Undecided.Err(); errors.Is(err, selector.ErrUnknownSchema) {
+		return err
+	}
+
+	tailed := q.After != nil
+	switch {
+	case tailed && len(found.Offline) > 0:
+		return ops.Errorf(ops.Unavailable, "cannot export the records of partitions without a leader: %s", idList(found.Offline))
+	case tailed && found.Remaining > 0 && len(found.Records) < q.Limit:
+		return invalid("the records of this tail are too large or too far apart for one export; search again and export each page, " +
+			"or use sluice consume")
+	}
+	return nil
+}
+
+// noRecords explains an empty page.
+func noRecords(q *browse.Query, found *browse.Page) empty {
+	fromStart := q.From == offsets.Position{}
+	var end int64
+	for _, offset := range knownEnds(found) {
+		end = max(end, offset)
+	}
+
+	switch {
+	case q.Resume != nil:
+		return empty{"No more records", "The previous pages had them all."}
+	case !fromStart && end > 0:
+		return empty{"No records from there on", "The highest end offset is " + digits(end) + ". Start at an earlier offset or time."}
+	}
+	return empty{"No records", "Produce a record, or start the live tail to watch records arrive."}
+}
+
+func knownEnds(found *browse.Page) browse.Cursor {
+	ends := maps.Clone(found.Ends)
+	maps.DeleteFunc(ends, func(_ int32, end int64) bool { return end == browse.UnknownEnd })
+	return ends
+}
+
 func browsedList(r *request, q *browse.Query, found *browse.Page) *recordList {
 	list := &recordList{
 		Rows: r.recordRows(found.Records, inList), Status: plural(len(found.Records), "record"),
 		Actions: []link{to("Export", r.with("download", "on"))},
-		Empty:   empty{"No records", "Produce a record, or start the live tail to watch records arrive."},
+		Empty:   noRecords(q, found), Offline: offlineList(found),
 	}
 	if q.Resume != nil {
 		list.Pages = append(list.Pages, to("First page", r.with("cursor", "")))
 	} else if q.NewestFirst {
 		list.TailURL, list.After = withQuery(topicURL(q.Topic)+"/tail", r.http.URL.Query(), nil), found.Ends.String()
-		if pinned := r.with("download", "on", "cursor", list.After); len(pinned) <= maxLinkBytes {
+		if pinned := r.with("download", "on", "cursor", knownEnds(found).String()); len(pinned) <= maxLinkBytes {
 			list.Actions[0].URL = pinned // The export has the records on the page, not those that arrive later.
 		}
 	}
@@ -153,22 +199,40 @@ func tail(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.After, err = browse.ParseCursor(r.get("after")); err != nil {
-		return nil, err
-	}
 	q.Limit, q.ScanFor = tailRecords, time.Second
 	found, err := browse.Read(r.ctx, r.client, q)
 	if err != nil {
 		return nil, err
 	}
-	list := &recordList{Rows: r.recordRows(found.Records, inList), After: found.Ends.String()}
+	list := &recordList{Rows: r.recordRows(found.Records, inList), After: found.Ends.String(), Offline: offlineList(found)}
 	if found.Remaining > 0 {
 		list.Footer = "Skipped " + plural(found.Remaining, "offset") + " to keep up."
 	} else if n := found.Undecided.Records; n > 0 {
 		list.Footer = plural(n, "record") + " could not be decoded, and may match."
 	}
+	if joined := joinedTail(q.After, found); len(joined) > 0 {
+		list.Footer = strings.TrimSpace(list.Footer + " The tail now includes partition " + idList(joined) + ". Search again for its earlier records.")
+	}
 	render(r, http.StatusOK, "tail", list)
 	return nil, nil
+}
+
+// joinedTail returns the partitions that have a leader for the first time since the tail began.
+func joinedTail(after browse.Cursor, found *browse.Page) (joined []int32) {
+	for n := range knownEnds(found) {
+		if after[n] == browse.UnknownEnd {
+			joined = append(joined, n)
+		}
+	}
+	slices.Sort(joined)
+	return joined
+}
+
+func offlineList(found *browse.Page) string {
+	if len(found.Offline) == 0 {
+		return ""
+	}
+	return idList(found.Offline)
 }
 
 // export sends JSON Lines that preserve every byte, in the form of "sluice get -o jsonl". It leaves out markers.

@@ -1,27 +1,18 @@
 import { showTree } from "./json.js";
+import { setUpRefresh } from "./refresh.js";
 import { setUpTail } from "./tail.js";
-
-const live = () => document.getElementById("live");
-
-// A periodic refresh must not replace what the user is reading, selecting or scrolling.
-function isBusy() {
-  return document.hidden || !getSelection().isCollapsed ||
-    live().querySelector(":focus-visible, .plot:hover") !== null ||
-    [...live().querySelectorAll(".scroll")].some((table) => table.scrollLeft > 0);
-}
-
-document.addEventListener("htmx:beforeRequest", (event) => {
-  if (event.target === live() && isBusy()) event.preventDefault();
-});
-document.addEventListener("htmx:afterRequest", (event) => {
-  document.getElementById("stale").hidden = event.detail.successful === true;
-});
 
 document.addEventListener("keydown", (event) => {
   const search = document.querySelector(".toolbar .wide input");
   if (event.key !== "/" || !search || event.target.matches("input, textarea, select")) return;
   event.preventDefault();
   search.focus();
+});
+
+// A view gets the filter in the search box, even if that has not been searched.
+document.addEventListener("input", (event) => {
+  const link = document.querySelector(".card > header a[href*='/view?']");
+  if (link && event.target.name === "filter") link.search = new URLSearchParams({ filter: event.target.value });
 });
 
 // A second click while the request is running must not produce a record twice.
@@ -64,6 +55,7 @@ document.addEventListener("toggle", showTrees, true);
 
 showTrees();
 showDependentFields();
+setUpRefresh();
 setUpTail();
 
 function showCurrentTabs() {
