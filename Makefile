@@ -74,7 +74,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
-.PHONY: help build run test test-all test-rest cluster e2e limits release-check stress verify generate tidy schema race race-libraries race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
+.PHONY: help build run test test-all test-rest cluster e2e console-kafka limits release-check stress verify generate tidy schema race race-libraries race-build tools lint lint-new releases upgrade upgrade-all darwin arm64 archives fuzz fuzz-build bench diff compat kafka-tests kafka-tests-short kafka-tests-install chaos drill drill-short xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -114,7 +114,11 @@ WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WE
 E2E_TEST = $(WITH_STORES) SLUICE_NGINX=$(SLUICE_NGINX) SLUICE_BIN=$(abspath $(BIN)) $(TEST) -count=1 -parallel 4 -timeout 20m
 
 e2e: build $(AZURITE)/installed ## features end to end, on clusters of the built binary (needs Chromium, curl, npm, nginx and SeaweedFS)
-	@$(E2E_TEST) -run OnBinary $(CLUSTER); status=$$?; $(E2E_TEST) -skip InBubble $(E2E) && exit $$status
+	@$(E2E_TEST) -run OnBinary $(CLUSTER); status=$$?; $(E2E_TEST) -skip 'InBubble|FromApacheKafka' $(E2E) && exit $$status
+
+console-kafka: build ## a mirror from Apache Kafka with TLS and SASL, created in the console (needs Chromium, a JDK and Maven)
+	$(KAFKA) install
+	@$(E2E_TEST) -run FromApacheKafka ./compat/suites/console
 
 limits: build ## the built binary at its memory limit, and with the largest records, groups and requests
 	@$(E2E_TEST) $(LIMITS)

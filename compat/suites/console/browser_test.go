@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -22,6 +23,8 @@ type browser struct {
 	t    *testing.T
 	ctx  context.Context
 	base string
+	// brokerIsDown permits the errors that the browser and htmx log for a refused connection.
+	brokerIsDown atomic.Bool
 }
 
 func newBrowser(t *testing.T, base string, more ...chromedp.ExecAllocatorOption) *browser {
@@ -47,15 +50,19 @@ func newBrowser(t *testing.T, base string, more ...chromedp.ExecAllocatorOption)
 		listening.Wait()
 	})
 	site.Must(t, chromedp.Do(ctx, chromedp.EmulateViewport(1280, 800)))
+	b := &browser{t: t, ctx: ctx, base: strings.TrimSuffix(base, "/")}
 	messages := chromedp.Console(ctx)
 	listening.Go(func() {
 		for m, err := range messages {
+			if err == nil && b.brokerIsDown.Load() && (strings.Contains(m.Text, "net::ERR_") || strings.Contains(m.Text, "htmx:")) {
+				continue
+			}
 			if err == nil && !strings.Contains(m.Text, "the server responded with a status") && (m.Type == "error" || m.Type == "exception") {
 				t.Errorf("browser console: %s", m.Text)
 			}
 		}
 	})
-	return &browser{t, ctx, strings.TrimSuffix(base, "/")}
+	return b
 }
 
 func run[T any](b *browser, action chromedp.Action[T]) T {

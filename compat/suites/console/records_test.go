@@ -17,14 +17,20 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
+// recordsOf parses an export.
+func recordsOf(file document) (all []ask.Record) {
+	for line := range strings.Lines(file.body) {
+		var r ask.Record
+		site.Must(file.t, json.Unmarshal([]byte(line), &r))
+		all = append(all, r)
+	}
+	return all
+}
+
 // exported returns the records of a page and of all following pages.
 func exported(d document) (all []ask.Record) {
 	for ; ; d = d.follow("Next page") {
-		for line := range strings.Lines(d.follow("Export").body) {
-			var r ask.Record
-			site.Must(d.t, json.Unmarshal([]byte(line), &r))
-			all = append(all, r)
-		}
+		all = append(all, recordsOf(d.follow("Export"))...)
 		if d.link("Next page") == "" {
 			return all
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/rigs/bubble"
+	"github.com/sluicelog/sluice/compat/rigs/cluster"
 )
 
 // TestBlockEndsIdleSessionInBubble sends no request between the block and the unblock.
@@ -31,8 +32,9 @@ func TestBlockEndsIdleSessionInBubble(t *testing.T) {
 // TestEndedSessionDoesNotBecomeAnonymous has a cluster that is being secured, whose anonymous user is a super user.
 func TestEndedSessionDoesNotBecomeAnonymous(t *testing.T) {
 	t.Parallel()
-	brokers, _ := startSecured(t, 1, "super.users=User:admin;User:ANONYMOUS", "sluice.http.allow.anonymous=true")
-	anonymous := newVisitor(t, "http://"+brokers[0].HTTP())
+	address := cluster.FreeAddress(t)
+	startSecured(t, 1, "super.users=User:admin;User:ANONYMOUS", "sluice.http.allow.anonymous=true", "sluice.http.listeners="+address)
+	anonymous := newVisitor(t, "http://"+address)
 	anonymous.await("/topics", "User:ANONYMOUS")
 	anonymous.post("/security/password", "name=erin", "password=one", "repeated=one").want(200)
 
