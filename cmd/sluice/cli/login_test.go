@@ -138,3 +138,16 @@ func TestSecuritySummary(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchForAMechanismIsNoFailedLogin(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := startWithSASL(t, t.TempDir(), "sasl.enabled.mechanisms=SCRAM-SHA-512")
+		f.env = append(f.env, "SLUICE_USER=admin", "SLUICE_PASSWORD=secret")
+		if r := f.run("", "cluster", "clients"); r.code != 0 || strings.Contains(r.out, "SCRAM-SHA-256") {
+			t.Errorf("after a successful login: %+v", r)
+		}
+
+		f.expectExit(exitDenied, "PLAIN is not enabled", "", "topic list --sasl-mechanism PLAIN")
+		f.expectExit(0, `"PLAIN" is not enabled`, "", "cluster clients")
+	})
+}

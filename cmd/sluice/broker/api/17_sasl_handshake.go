@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 )
 
 // minReauthInterval is how often Kafka lets a connection re-authenticate.
@@ -39,6 +42,10 @@ func (b *Broker) selectMechanism(r *Request, resp *kmsg.SASLHandshakeResponse) {
 		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.Name)
 	}
 	switch i := slices.Index(resp.SupportedMechanisms, name); {
+	case i < 0 && triesAnotherMechanism(r, name, resp.SupportedMechanisms):
+		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		l.state = loginFailed
+		r.Conn.StopReading()
 	case i < 0:
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 		b.failLogin(r, fmt.Errorf("mechanism %.40q is not enabled", name))
@@ -51,4 +58,18 @@ func (b *Broker) selectMechanism(r *Request, resp *kmsg.SASLHandshakeResponse) {
 		}
 		r.Conn.SetMaxRequestBytes(l.mechanism.MaxBytes)
 	}
+}
+
+// triesAnotherMechanism reports whether the sluice command is searching for the mechanism of a password, and will find one.
+// It tries SCRAM-SHA-256, SCRAM-SHA-512 and, with TLS, PLAIN. The rejected handshake has no credentials, so it is no failed login.
+func triesAnotherMechanism(r *Request, rejected string, enabled []string) bool {
+	isCommand := unnull(r.Info().activity.software.Load()) == "sluice"
+	if !isCommand || r.Info().login.state != awaitHandshake {
+		return false
+	}
+
+	findsScram := rejected == scramkey.SHA256 && slices.Contains(enabled, scramkey.SHA512)
+	isScram := rejected == scramkey.SHA256 || rejected == scramkey.SHA512
+	findsPlain := isScram && r.Conn.Listener().UsesTLS() && slices.Contains(enabled, authn.Plain)
+	return findsScram || findsPlain
 }
