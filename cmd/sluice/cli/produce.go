@@ -396,6 +396,8 @@ func rejectionError(r *kgo.Record, err error, reason string) error {
 	switch {
 	case errors.Is(err, kerr.PolicyViolation):
 		return policyError(r.Topic, cmp.Or(reason, records.PolicyCauses))
+	case errors.Is(err, kerr.ClusterAuthorizationFailed): // A user who may write no topic gets no producer id.
+		return kafkaf("produce to "+r.Topic, err, "the Write permission on the topic is missing")
 	case reason != "":
 		return kafkaf("produce to "+r.Topic, err, reason)
 	}

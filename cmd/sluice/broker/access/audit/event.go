@@ -80,6 +80,9 @@ func (e *event) decision() activity.Decision {
 		}
 	case e.kind == AuthenticationFailure:
 		d.Kind, d.Code, d.Remedy = activity.LoginFailed, e.mechanism, e.loginRemedy()
+	case e.kind == Denial && e.operation == acl.IdempotentWrite.String():
+		d.Reason = "the producer may write no topic"
+		d.Remedy = "grant Write on its topics, which makes IdempotentWrite unnecessary"
 	case e.kind == Denial && e.operation != "":
 		d.Reason, d.Remedy = "the operation is not allowed", "run sluice acl explain, and grant the permission if the client needs it"
 	case e.kind == Denial && e.detail == DeletedLogin:
