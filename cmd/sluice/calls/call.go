@@ -10,6 +10,8 @@ type Call[Q, R any] struct {
 	// Needs lists the operations that the client must be allowed: on the cluster, or on the resource that On returns.
 	Needs []acl.Operation
 	On    func(Q) acl.Resource
+	// Instead, if set, may return a permission that replaces Needs for a query.
+	Instead func(Q) (acl.Operation, acl.Resource, bool)
 	// MaxQuery is the size in bytes of the largest valid query. If it is 0, the handler gets the zero Q.
 	MaxQuery int
 	// Alone means that any type of endpoint serves the call, and that the response has no brokers and no other call.

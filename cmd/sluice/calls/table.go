@@ -25,6 +25,7 @@ var (
 	// Uses has the broker's client history. A client that only tries whether it may see the history leaves no denial in it.
 	Uses = Call[uses.Query, uses.Report]{
 		Tag: 0x53C0, Name: "client history", Needs: describer, Denial: RejectUnaudited, Alone: true, MaxQuery: 4 << 10,
+		Instead: uses.Query.OwnerPermission,
 	}
 
 	// RegistryURL is the URL of the broker's schema registry, if it serves one.

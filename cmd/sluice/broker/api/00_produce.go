@@ -59,7 +59,8 @@ func (b *Broker) produce(r *Request) {
 		rt := &op.resp.Topics[i]
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		rt.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
-		topic, err := r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13, recordBytes(t))
+		topic, err := r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13)
+		authorized := topic
 		if topic != nil {
 			topic.Stats.ProduceRequests.Add(1)
 		}
@@ -79,7 +80,7 @@ func (b *Broker) produce(r *Request) {
 			}
 			if turn.waited { // The topic may have been closed or changed meanwhile.
 				now = b.nowMs()
-				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13, 0)
+				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13)
 			}
 			if err != nil {
 				turn.end(0)
@@ -92,9 +93,10 @@ func (b *Broker) produce(r *Request) {
 				b.Engine.Push()
 				r.block(forwarded)
 				now = b.nowMs()
-				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13, 0)
+				topic, err = r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13)
 			}
 		}
+		op.noteWrite(authorized, t, rt)
 	}
 	op.finishAppend(timeoutMs)
 }

@@ -55,17 +55,17 @@ func (r *Request) checkTopic(op acl.Operation, name string, id kafkaproto.TopicI
 }
 
 // authorizedTopic looks up a topic for an operation. A denial by name does not reveal whether the topic exists.
-// The client history gets the bytes of the records that the request has for the topic.
-func (r *Request) authorizedTopic(op acl.Operation, name string, id kafkaproto.TopicID, byID bool, bytes int) (*Topic, error) {
+// The client history gets a read at once. The caller adds a write with noteWrite, because its records may be rejected.
+func (r *Request) authorizedTopic(op acl.Operation, name string, id kafkaproto.TopicID, byID bool) (*Topic, error) {
 	if r.broker.Authorizer != nil {
 		if err := r.checkTopic(op, name, id, byID); err != nil {
 			return nil, err
 		}
 	}
 	t, err := r.broker.topic(name, id, byID)
-	if err == nil {
-		r.noteRecords(op, t, bytes)
-	} else if !byID {
+	if err == nil && op == acl.Read {
+		r.noteRecords(op, t, 0)
+	} else if err != nil && !byID {
 		r.note(uses.Access{Operation: op, Resource: acl.Topic(name)}, 0)
 	}
 	if err == nil && op == acl.Read && t.views != nil {
@@ -107,7 +107,7 @@ func (op *fetchOp) authorizedTopic(part *fetchPart) (*Topic, error) {
 	byID := op.r.Version >= 13
 	switch {
 	case !op.asBroker():
-		return op.r.authorizedTopic(acl.Read, part.topic, part.id, byID, 0)
+		return op.r.authorizedTopic(acl.Read, part.topic, part.id, byID)
 	case op.r.allow(acl.ClusterAction, acl.Cluster()):
 		t, err := op.b.topic(part.topic, part.id, byID)
 		if err == nil {

@@ -23,6 +23,16 @@ func memberRule[Q kmsg.Request](groupOf func(Q) string) accessRule {
 	}
 }
 
+var joinerRule = memberRule(func(q *kmsg.JoinGroupRequest) string { return q.Group })
+
+func joinGroupRule(r *Request, req *kmsg.JoinGroupRequest) kmsg.Response {
+	resp := joinerRule(r)
+	if resp == nil {
+		r.noteJoin(req)
+	}
+	return resp
+}
+
 // groupCheck returns a function that authorizes an operation on a group.
 func (r *Request) groupCheck(op acl.Operation) func(id string) error {
 	return func(id string) error { return r.check(op, acl.Group(id)) }
@@ -97,6 +107,15 @@ func (r *Request) checkSubscription(group string, topics []string) error {
 	return err
 }
 
+// subscriptionRule is the rule of a heartbeat that names the topics which its member consumes.
+func (r *Request) subscriptionRule(group string, topics []string) kmsg.Response {
+	err := r.checkSubscription(group, topics)
+	if err == nil {
+		r.noteSubscription(topics...)
+	}
+	return r.rejection(err)
+}
+
 // topicFilter returns the filter for the matches of a regex subscription, or nil if there is no authorizer. The
 // filter may outlive the request.
 func (r *Request) topicFilter() func(topic string) bool {
@@ -117,17 +136,17 @@ func (r *Request) shareCheck(group *string) func(kafkaproto.TopicID) error {
 		if !r.allow(acl.Read, acl.Group(unnull(group))) {
 			return kerr.TopicAuthorizationFailed // clients accept no group error for a partition
 		}
-		_, err := r.authorizedTopic(acl.Read, "", topic, true, 0)
+		_, err := r.authorizedTopic(acl.Read, "", topic, true)
 		return err
 	}
 }
 
 func consumerHeartbeatRule(r *Request, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
-	return r.rejection(r.checkSubscription(req.Group, req.SubscribedTopicNames))
+	return r.subscriptionRule(req.Group, req.SubscribedTopicNames)
 }
 
 func shareHeartbeatRule(r *Request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.Response {
-	return r.rejection(r.checkSubscription(req.GroupID, req.SubscribedTopicNames))
+	return r.subscriptionRule(req.GroupID, req.SubscribedTopicNames)
 }
 
 // streamsHeartbeatRule checks the settings of internal topics when a topology is submitted, because the heartbeat
@@ -145,6 +164,11 @@ func streamsHeartbeatRule(r *Request, req *kmsg.StreamsGroupHeartbeatRequest) km
 	for _, t := range internal {
 		for i := 0; err == nil && i < len(t.Configs); i++ {
 			err = r.checkSetting(acl.Topic(t.Topic), t.Configs[i].Key, &t.Configs[i].Value)
+		}
+	}
+	if err == nil && req.Topology != nil {
+		for _, s := range req.Topology.Subtopologies {
+			r.noteSubscription(s.SourceTopics...)
 		}
 	}
 	return r.rejection(err)

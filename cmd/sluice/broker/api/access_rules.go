@@ -53,7 +53,7 @@ var accessRules = map[kmsg.Key]accessRule{
 	kmsg.AlterConfigs:            typed(alterConfigsRule),
 	kmsg.IncrementalAlterConfigs: typed(incrementalAlterConfigsRule),
 
-	kmsg.JoinGroup:        memberRule(func(q *kmsg.JoinGroupRequest) string { return q.Group }),
+	kmsg.JoinGroup:        typed(joinGroupRule),
 	kmsg.Heartbeat:        memberRule(func(q *kmsg.HeartbeatRequest) string { return q.Group }),
 	kmsg.LeaveGroup:       memberRule(func(q *kmsg.LeaveGroupRequest) string { return q.Group }),
 	kmsg.SyncGroup:        memberRule(func(q *kmsg.SyncGroupRequest) string { return q.Group }),

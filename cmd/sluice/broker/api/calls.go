@@ -17,7 +17,7 @@ var callHandlers = []callHandler{
 	handleCall(calls.Report, (*Broker).nodeReport, callWaits, withNode),
 	handleCall(calls.Traffic, (*Broker).trafficReport, callLists, withPeers),
 	handleCall(calls.Self, (*Broker).selfReport, callImmediate, withNode),
-	handleCall(calls.Uses, (*Broker).clientHistory, callLists, onAnyBroker),
+	inHistoryTurn(handleCall(calls.Uses, (*Broker).clientHistory, callLists, onAnyBroker)),
 	handleCall(calls.Abandoned, (*Broker).abandonedGroups, callLists, withGroups),
 	handleCall(calls.RegistryURL, (*Broker).registryText, callImmediate, withRegistryURL),
 	handleCall(calls.Controllers, (*Broker).dedicatedControllers, callImmediate, onAnyBroker),
@@ -85,6 +85,12 @@ func handleCall[Q, R any](call calls.Call[Q, R], serve func(*Broker, *Request, Q
 func checkCall[Q, R any](r *Request, call calls.Call[Q, R], q Q) (denial error) {
 	if !call.Unguarded {
 		denial = r.broker.checkAnonymous(r)
+	}
+
+	if call.Instead != nil {
+		if op, resource, applies := call.Instead(q); applies && r.permits(op, resource) {
+			return denial
+		}
 	}
 
 	resource := acl.Cluster()

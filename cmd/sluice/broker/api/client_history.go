@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -72,8 +73,46 @@ func (r *Request) observe() {
 func (r *Request) notePresence() {
 	switch kmsg.Key(r.Key) {
 	case kmsg.Metadata, kmsg.DescribeCluster, kmsg.DescribeTopicPartitions, kmsg.ListGroups, kmsg.ListTransactions:
-		r.note(uses.Access{}, 0)
+		var what uses.Access
+		if r.listsAllTopics() {
+			what = uses.TopicListing()
+		}
+		r.note(what, 0)
 	default:
+	}
+}
+
+func (r *Request) listsAllTopics() bool {
+	req, isMetadata := r.Body.(*kmsg.MetadataRequest)
+	if !isMetadata {
+		return false
+	}
+	return req.Topics == nil || (r.Version == 0 && len(req.Topics) == 0)
+}
+
+// noteSubscription records the Read that a member needs as soon as it gets a partition, which a spare member has not yet.
+func (r *Request) noteSubscription(topics ...string) {
+	for _, name := range topics {
+		topic := acl.Topic(name)
+		r.note(uses.Access{Operation: acl.Read, Resource: topic, Denied: !r.permits(acl.Read, topic)}, 0)
+	}
+}
+
+// noteJoin records the subscription of a classic consumer. All versions of it begin with the version and the topics, and
+// all protocols of a member have the same.
+func (r *Request) noteJoin(req *kmsg.JoinGroupRequest) {
+	if r.broker.Uses == nil || req.ProtocolType != "consumer" || len(req.Protocols) == 0 {
+		return
+	}
+
+	in := kbin.Reader{Src: req.Protocols[0].Metadata}
+	in.Int16()
+	for range in.ArrayLen() {
+		topic := in.UnsafeString()
+		if !in.Ok() {
+			return
+		}
+		r.noteSubscription(topic)
 	}
 }
 
@@ -105,11 +144,37 @@ func (r *Request) noteDeletions(req *kmsg.DeleteTopicsRequest) {
 	}
 }
 
-func recordBytes(t *kmsg.ProduceRequestTopic) (n int) {
-	for i := range t.Partitions {
-		n += len(t.Partitions[i].Records)
+// noteWrite records the batches for a topic, which may be nil. If all are rejected permanently, the client needs the
+// permission, but has not used the topic.
+func (op *produceOp) noteWrite(t *Topic, sent *kmsg.ProduceRequestTopic, result *kmsg.ProduceResponseTopic) {
+	if t == nil {
+		return
 	}
-	return n
+
+	bytes, used := 0, false
+	for i := range sent.Partitions {
+		if !op.rejects(&result.Partitions[i]) {
+			bytes += len(sent.Partitions[i].Records)
+			used = true
+		}
+	}
+
+	if used {
+		op.r.noteRecords(acl.Write, t, bytes)
+	} else {
+		op.r.note(uses.Access{Operation: acl.Write, Resource: acl.Topic(t.Name)}, 0)
+	}
+}
+
+// rejects reports whether a partition has an error that a retry would not end.
+func (op *produceOp) rejects(rp *kmsg.ProduceResponseTopicPartition) bool {
+	if !op.failed.Load() {
+		return false
+	}
+
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	return rp.ErrorCode != 0 && !kerr.TypedErrorForCode(rp.ErrorCode).Retriable
 }
 
 // noteFetched adds the bytes of a response to the rows that authorizedTopic has noted.
@@ -158,12 +223,33 @@ func (r *Request) noteLookup(q records.Query, answer *records.Answer, result err
 }
 
 func (b *Broker) clientHistory(r *Request, q uses.Query) uses.Report {
-	report := b.Uses.Report(q, r.mayDescribe)
+	op, topic, isForOwners := q.OwnerPermission()
+	isOwner := isForOwners && r.permits(op, topic)
+	report := b.Uses.Report(q, func(resource acl.Resource) bool {
+		return r.mayDescribe(resource) || (isOwner && resource.Type == acl.TypeGroup)
+	})
 	if !r.permits(acl.Alter, acl.Cluster()) {
 		report.HideGroups()
 	}
+	if !r.mayDescribe(acl.Cluster()) {
+		return report
+	}
+
 	report.Policy = b.Authorizer.Policy(func(superUser string) bool {
 		return slices.ContainsFunc(report.Rows, func(row uses.Row) bool { return row.Principal.ListedIn([]string{superUser}) })
 	})
 	return report
+}
+
+// inHistoryTurn serves a call, and encodes its result, while no other query for the client history runs.
+func inHistoryTurn(h callHandler) callHandler {
+	admit := h.admit
+	h.admit = func(r *Request, request *kmsg.Tags) (func(*kmsg.Tags), error) {
+		work, err := admit(r, request)
+		if work == nil {
+			return nil, err
+		}
+		return func(response *kmsg.Tags) { r.broker.Uses.InTurn(func() { work(response) }) }, nil
+	}
+	return h
 }

@@ -145,9 +145,10 @@ func TestRepeatedRowsAllocateNothing(t *testing.T) {
 		allocs := testing.AllocsPerRun(50, func() {
 			r.broker.authorize(req)
 			req.noteFetched(results)
-			if _, err := req.authorizedTopic(acl.Write, topic.Name, topic.ID, false, 100); err != nil {
+			if _, err := req.authorizedTopic(acl.Write, topic.Name, topic.ID, false); err != nil {
 				t.Fatal(err)
 			}
+			req.noteRecords(acl.Write, topic, 100)
 		})
 		if allocs != 0 {
 			t.Errorf("%s: %v allocations", key.Name(), allocs)

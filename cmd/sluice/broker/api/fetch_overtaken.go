@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/acked"
-	"github.com/sluicelog/sluice/cmd/sluice/broker/features/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/store"
@@ -23,7 +23,7 @@ func (op *fetchOp) readOrSkip(t *Topic, p *engine.Partition, offset kafkaproto.O
 	for ; ; offset = p.LogStart() {
 		rd, err := op.readRecords(p, offset, maxBytes, first)
 		if !errors.Is(err, kerr.OffsetOutOfRange) || offset < 0 || offset >= p.LogStart() || len(t.Config.AckedGroups) == 0 ||
-			strings.HasPrefix(op.r.ClientID, mirror.ClientIDPrefix) {
+			strings.HasPrefix(op.r.ClientID, uses.MirrorClientIDPrefix) {
 			return rd, err
 		}
 		if !host.Find[*acked.Retention](op.b.Features).AnyConsumerGroup(t.Config.AckedGroups) {

@@ -30,30 +30,50 @@ func DecodeReport(data []byte) (Report, error) {
 
 // EncodeRows returns a head and its rows. H is a struct that always encodes as JSON.
 func EncodeRows[H any](head H, rows []Row) []byte {
-	text, _ := json.Marshal(head) // See H.
-	out := kbin.AppendCompactBytes(nil, text)
+	e := NewEncoder(nil, head)
 	for i := range rows {
-		row := &rows[i]
-		first := i == 0 || row.Client != rows[i-1].Client
-		out = kbin.AppendBool(out, first)
-		if first {
-			out = appendClient(out, &row.Client)
-		}
-
-		out = append(out, byte(row.Operation), byte(row.OrCluster), byte(row.Resource.Type))
-		out = kbin.AppendCompactBytes(out, []byte(row.Resource.Name))
-		for _, flag := range [...]bool{row.Denied, row.Unnamed, row.Records()} {
-			out = kbin.AppendBool(out, flag)
-		}
-		if row.Records() {
-			out = kbin.AppendUuid(out, row.TopicID)
-		}
-		for _, n := range [...]int64{row.FirstMs, row.LastMs, row.IdleMs, row.Bytes, row.BytesPerSec} {
-			out = kbin.AppendVarlong(out, n)
-		}
+		e.Add(&rows[i])
 	}
-	return out
+	return e.Bytes()
 }
+
+// Encoder is EncodeRows for a caller that has no list of the rows.
+type Encoder struct {
+	out      []byte
+	previous Client
+}
+
+// NewEncoder appends a head to a buffer. H is a struct that always encodes as JSON.
+func NewEncoder[H any](buffer []byte, head H) *Encoder {
+	text, _ := json.Marshal(head) // See H.
+	return &Encoder{out: kbin.AppendCompactBytes(buffer, text)}
+}
+
+// Add appends a row, which must have a listener.
+func (e *Encoder) Add(row *Row) {
+	first := row.Client != e.previous
+	out := kbin.AppendBool(e.out, first)
+	if first {
+		out = appendClient(out, &row.Client)
+		e.previous = row.Client
+	}
+
+	out = append(out, byte(row.Operation), byte(row.OrCluster), byte(row.Resource.Type))
+	out = kbin.AppendCompactString(out, row.Resource.Name)
+	for _, flag := range [...]bool{row.Denied, row.Unnamed, row.Records()} {
+		out = kbin.AppendBool(out, flag)
+	}
+	if row.Records() {
+		out = kbin.AppendUuid(out, row.TopicID)
+	}
+	for _, n := range [...]int64{row.FirstMs, row.LastMs, row.IdleMs, row.Bytes, row.BytesPerSec} {
+		out = kbin.AppendVarlong(out, n)
+	}
+	e.out = out
+}
+
+// Bytes returns the buffer.
+func (e *Encoder) Bytes() []byte { return e.out }
 
 func appendClient(out []byte, c *Client) []byte {
 	p := c.Principal

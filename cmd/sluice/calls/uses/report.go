@@ -32,6 +32,16 @@ type Query struct {
 	Topic string `json:"topic,omitempty"`
 	// WithinMs, if set, omits the rows that have been idle for longer.
 	WithinMs int64 `json:"within_ms,omitempty"`
+	// Listings adds the rows of TopicListing to ByAccess.
+	Listings bool `json:"listings,omitempty"`
+	// Groups, with Topic, adds the rows for the groups of the topic's readers.
+	Groups bool `json:"groups,omitempty"`
+}
+
+// OwnerPermission returns the permission with which the owner of a topic may ask for its clients. The result is false for
+// a query that is not limited to those.
+func (q Query) OwnerPermission() (acl.Operation, acl.Resource, bool) {
+	return acl.Alter, acl.Topic(q.Topic), q.Topic != "" && (q.View == ByAccess || q.View == ByRecords)
 }
 
 // Report is the response of one broker.
@@ -83,6 +93,9 @@ type Gap struct {
 	Cause  string `json:"cause"`
 	// Harmless is true if the broker is known to have served no client meanwhile.
 	Harmless bool `json:"harmless,omitempty"`
+	// BeforeMs is the running time that the history covers between the previous gap and this one, of those that are not
+	// harmless. It is 0 if that is unknown, or if the gap has cost earlier rows.
+	BeforeMs int64 `json:"before_ms,omitempty"`
 }
 
 // HideGroups removes the groups that the users of the rows are members of.

@@ -20,8 +20,12 @@ const (
 	InternalClientID = "sluice-internal"
 )
 
-// DetailsClientID is the client id with which Sluice's tools read a detail that their result can omit. It earns no ACL.
+// DetailsClientID is the client id with which Sluice's tools read a detail that their result can omit. It earns no ACL,
+// and is no use of a topic.
 const DetailsClientID = "sluice-details"
+
+// MirrorClientIDPrefix begins the client id with which a mirror of any release reads its source.
+const MirrorClientIDPrefix = "sluice-mirror-"
 
 // Client is the sender of requests. The sender chooses ClientID, Software and Version, so escape them for display.
 type Client struct {
@@ -32,8 +36,17 @@ type Client struct {
 	Listener                    string
 	// Anonymous is true without a login, and Cleartext if the connection is known to lack TLS.
 	Anonymous, Cleartext bool
-	// Merged is true if the memory limit has cost the client id, the software and the host.
+	// Merged is true if the memory limit has cost the end of ClientID, or all of it. The software and the host may be lost too.
 	Merged bool
+}
+
+// Stemmed returns the client that stands for all whose generated client ids begin as that of c. It is c if the id is stable.
+func (c Client) Stemmed() Client {
+	if stem, generated := RandomStem(c.ClientID); generated {
+		c.ClientID = stem
+		c.Merged = true
+	}
+	return c
 }
 
 // Access is what an authorizer is asked, or would be. The zero value only says that a client was there.
@@ -45,8 +58,24 @@ type Access struct {
 	Denied    bool
 	// TopicID is set if the client has written or fetched records of this topic, or has waited for some.
 	TopicID kafkaproto.TopicID
-	// Unnamed is true if a limit has cost the name of the resource.
+	// Unnamed is true if a limit has cost the name of the resource. Resource.Name is then empty, or the Stem of the lost names.
 	Unnamed bool
+}
+
+// TopicListing is the access of a client that lists all topics, which needs no permission.
+func TopicListing() Access { return Access{Resource: acl.Topic("")} }
+
+// ListsTopics reports whether the access is TopicListing.
+func (a Access) ListsTopics() bool { return a.Operation == 0 && a.Resource.Type == acl.TypeTopic }
+
+// ReadsTopic reports whether the client was allowed to fetch a topic, to subscribe to it, or to commit offsets in it.
+func (a Access) ReadsTopic() bool {
+	return a.Operation == acl.Read && a.Resource.Type == acl.TypeTopic && !a.Denied
+}
+
+// JoinsGroup reports whether the client was allowed to act as a member of a group.
+func (a Access) JoinsGroup() bool {
+	return a.Operation == acl.Read && a.Resource.Type == acl.TypeGroup && !a.Denied
 }
 
 // Records reports whether the access is to the records of a topic, which is what makes the topic used.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
-	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -19,8 +18,34 @@ func HTTPClient(a audit.Actor) uses.Client {
 	}
 }
 
-func joinsGroup(a uses.Access) bool {
-	return a.Operation == acl.Read && a.Resource.Type == acl.TypeGroup && !a.Denied
+// withoutLook keeps a look at a topic from counting as its use.
+func withoutLook(who *uses.Client, what uses.Access) uses.Access {
+	if who.ClientID == uses.DetailsClientID {
+		what.TopicID = kafkaproto.TopicID{}
+	}
+	return what
+}
+
+// merged returns the client that stands for all clients of a user on a listener. Requests for details stay apart, because
+// they earn no ACL.
+func merged(c uses.Client) uses.Client {
+	all := uses.Client{Principal: c.Principal, Listener: c.Listener, Anonymous: c.Anonymous, Cleartext: c.Cleartext, Merged: true}
+	if c.ClientID == uses.DetailsClientID {
+		all.ClientID = uses.DetailsClientID
+	}
+	return all
+}
+
+// stemmed returns the access that stands for all whose generated names begin as that of a. It is a if the name is stable.
+func stemmed(a uses.Access) uses.Access {
+	if a.Unnamed {
+		return a
+	}
+	if stem, generated := uses.Stem(a.Resource); generated {
+		a.Resource.Name = stem
+		a.Unnamed = true
+	}
+	return a
 }
 
 func unnamed(a uses.Access) uses.Access {

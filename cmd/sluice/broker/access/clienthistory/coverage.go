@@ -26,6 +26,9 @@ func (c *coverage) watched(now int64) int64 { return min(now-c.since, uses.Reten
 
 func (c *coverage) addGap(g uses.Gap, now int64) {
 	if !g.Harmless {
+		if g.FromMs != 0 {
+			g.BeforeMs = now - c.since
+		}
 		c.since = now
 	}
 	c.gaps = append(c.gaps, g)

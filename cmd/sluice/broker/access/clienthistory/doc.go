@@ -7,7 +7,8 @@
 // The rows have a memory limit. Beyond it, fold.go merges rows of the heaviest user. The last use of an existing topic
 // is never lost in that way.
 //
-// The file is a copy of the rows, and a broker also runs without it. Releases before 0.13 ignore it.
+// The file is a copy of the rows, and a broker also runs without it. Releases before 0.13 ignore it, and 0.13 must be
+// able to read it: only its head can get new fields.
 //
-// Lock order: Recorder.folding, Recorder.mu, client.mu. Goroutines: one loop of a task.Group, which Close ends.
+// Lock order: Recorder.querying, Recorder.folding, Recorder.mu, client.mu. Goroutines: one loop of a task.Group, which Close ends.
 package clienthistory

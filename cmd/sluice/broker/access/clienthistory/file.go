@@ -26,9 +26,11 @@ const (
 	magic        = "sluice clients 1\n"
 	maxFileBytes = 4 * MaxBytes
 
-	// A change is saved after saveInterval, or later if the file is so large that this would exceed saveBytesPerSec.
+	// A change is saved after saveInterval, or later if the file is so large that this would exceed saveBytesPerSec,
+	// up to maxSavePause.
 	saveInterval    = 10 * time.Second
-	saveBytesPerSec = 128 << 10
+	saveBytesPerSec = 32 << 10
+	maxSavePause    = 5 * time.Minute
 	// idleSaveInterval bounds the running time that the crash of an idle broker loses.
 	idleSaveInterval = time.Hour
 )
@@ -52,12 +54,14 @@ type savedTopic struct {
 // saves is the state of the loop that writes the file.
 type saves struct {
 	at, pauseMs int64
+	bytes       int // of the file
 	failing     bool
 }
 
 // Open reads the file and starts recording. It cannot fail: without a valid file, the history begins now.
 func Open(o Options) *Recorder {
 	r := &Recorder{o: o, tasks: task.NewGroup(o.Clock, nil), opened: o.Clock.Steady(), clients: make(map[uses.Client]*client)}
+	r.crowds = make(crowds)
 	r.coverage.topics = make(map[kafkaproto.TopicID]int64)
 	r.coverage.addGap(r.load(), 0)
 	r.follow()
@@ -99,7 +103,8 @@ func (r *Recorder) load() uses.Gap {
 	}
 
 	for _, s := range rows {
-		r.add(r.clientOf(s.Client), &row{Access: s.Access, firstMs: s.FirstMs, lastMs: s.LastMs, at: -s.IdleMs, bytes: s.Bytes})
+		what := withoutLook(&s.Client, s.Access)
+		r.add(r.clientOf(s.Client), &row{Access: what, firstMs: s.FirstMs, lastMs: s.LastMs, at: -s.IdleMs, bytes: s.Bytes})
 	}
 	for _, t := range head.Topics {
 		r.coverage.topics[t.ID] = -t.KnownMs
@@ -114,8 +119,8 @@ func (r *Recorder) load() uses.Gap {
 	return uses.Gap{FromMs: head.AtMs, ToMs: r.stamp(), Cause: "it was down or did not record"}
 }
 
-func seal(body []byte) []byte {
-	data := append([]byte(magic), body...)
+// seal completes a file that has the magic and the rows.
+func seal(data []byte) []byte {
 	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 }
 
@@ -150,7 +155,14 @@ func (r *Recorder) save(stoppedRun uint64) {
 	}
 	r.mu.Unlock()
 
-	data := seal(uses.EncodeRows(head, r.rows(now, func(*row) bool { return true })))
+	buffer := make([]byte, 0, r.saves.bytes+r.saves.bytes/8)
+	file := uses.NewEncoder(append(buffer, magic...), head)
+	r.each(func(row *row) {
+		exported := row.export(now)
+		file.Add(&exported)
+	})
+
+	data := seal(file.Bytes())
 	name := path.Join(r.o.Dir, FileName)
 	err := vfs.WriteFileAtomic(r.o.FS, name, data)
 	if err != nil {
@@ -159,5 +171,7 @@ func (r *Recorder) save(stoppedRun uint64) {
 			r.o.Logger.Warn("failed to save the client history; a restart would lose its latest part", "file", name, "error", err)
 		}
 	}
-	r.saves = saves{at: now, pauseMs: int64(len(data)) * 1000 / saveBytesPerSec, failing: err != nil}
+
+	pauseMs := min(int64(len(data))*1000/saveBytesPerSec, maxSavePause.Milliseconds())
+	r.saves = saves{at: now, pauseMs: pauseMs, bytes: len(data), failing: err != nil}
 }

@@ -3,6 +3,7 @@ package clienthistory
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -10,8 +11,8 @@ import (
 )
 
 // At the memory limit, rows are folded: they lose a part of their key, and so merge with others. The user who holds the
-// most memory goes first, and its oldest rows. Example: a user sends a million client ids to topic orders. Its old rows
-// become one that says "this user wrote orders", and the rows of a user with ten clients stay as they are.
+// most memory goes first: its rows with generated names, and then its oldest. Example: a user starts a million consumers with
+// the groups probe-UUID. They become one row for "probe-", and the user's ten other clients stay as they are.
 
 // tier says what folding costs a row. A user's rows of a lower tier are folded later.
 type tier int8
@@ -20,11 +21,14 @@ const (
 	losesUser   tier = iota // It says which user uses an existing topic, or has nothing else to lose.
 	losesName               // of its group, its transactional id, or a topic that is denied or does not exist
 	losesClient             // its client id, software and host
+	losesSuffix             // the generated end of its client id, its group or its transactional id
 )
 
 func (r *row) tier(img *meta.Image) tier {
 	switch {
-	case !r.client.Merged:
+	case r.client.Stemmed() != r.client.Client || stemmed(r.Access) != r.Access:
+		return losesSuffix
+	case merged(r.client.Client) != r.client.Client:
 		return losesClient
 	case r.Resource.Name == "" || r.Resource.Type == acl.TypeCluster:
 		return losesUser
@@ -110,15 +114,28 @@ func (r *Recorder) fold(old *row, t tier) {
 		return
 	}
 
+	r.crowds.noteFold(old, t, r.now())
 	folded := *old
-	who := uses.Client{Principal: c.Principal, Listener: c.Listener, Anonymous: c.Anonymous, Cleartext: c.Cleartext, Merged: true}
+	who, what := t.reduce(c.Client, old.Access)
+	folded.Access = what
+	folded.Resource.Name = strings.Clone(what.Resource.Name) // A stem must not keep the whole name in memory.
+	r.add(r.clientOf(who), &folded)
+}
+
+// reduce returns the key of a row after it is folded.
+func (t tier) reduce(who uses.Client, what uses.Access) (uses.Client, uses.Access) {
+	if t == losesSuffix {
+		return who.Stemmed(), stemmed(what)
+	}
+
+	who = merged(who)
 	if t == losesUser {
 		who.Principal = acl.Principal{}
 	}
-	if t == losesName || (t == losesUser && !old.Records() && old.Resource.Type == acl.TypeTopic) {
-		folded.Access = unnamed(old.Access)
+	if t == losesName || (t == losesUser && !what.Records() && what.Resource.Type == acl.TypeTopic) {
+		what = unnamed(what)
 	}
-	r.add(r.clientOf(who), &folded)
+	return who, what
 }
 
 // expire removes the rows that have been idle for Retention, and those that name neither a user nor an existing topic.
@@ -130,4 +147,8 @@ func (r *Recorder) expire() {
 			r.remove(row)
 		}
 	})
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.crowds.expire(r.now())
 }

@@ -23,6 +23,9 @@ func (r *Recorder) Describe(l *uses.OpenListener) {
 	visitors := make([]uses.Visitor, 0, len(latest))
 	for c, at := range latest {
 		v := uses.Visitor{Principal: c.Principal.String(), ClientID: c.ClientID, IdleMs: max(now-at, 0)}
+		if c.Merged && c.ClientID != "" {
+			v.ClientID += "*"
+		}
 		if c.Host.IsValid() {
 			v.Host = c.Host.String()
 		}

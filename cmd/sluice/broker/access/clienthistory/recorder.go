@@ -55,10 +55,12 @@ type Recorder struct {
 	weight  atomic.Int64  // the estimated memory of the rows that have a principal
 	saves   saves
 
-	folding sync.Mutex
+	querying sync.Mutex
+	folding  sync.Mutex
 
 	mu       sync.Mutex
 	clients  map[uses.Client]*client
+	crowds   crowds
 	coverage coverage
 }
 
@@ -100,6 +102,7 @@ func (r *Recorder) Note(cache *Cache, who *uses.Client, what uses.Access, bytes 
 	if len(what.Resource.Name) > maxNameBytes {
 		what = unnamed(what)
 	}
+	what = withoutLook(who, what)
 
 	now := r.now()
 	if cache != nil {
@@ -108,20 +111,30 @@ func (r *Recorder) Note(cache *Cache, who *uses.Client, what uses.Access, bytes 
 		}
 	}
 
+	c := r.record(*who, what, now, bytes)
+	if cache != nil && c.Client == *who {
+		cache.client.Store(c)
+	}
+	r.foldIfFull()
+}
+
+// record updates or adds a row, and returns the client that has it.
+func (r *Recorder) record(who uses.Client, what uses.Access, now, bytes int64) *client {
 	r.mu.Lock()
-	c := r.clientOf(*who)
+	defer r.mu.Unlock()
+	if c := r.clients[who]; c != nil && r.repeat(c, &what, now, bytes) {
+		return c
+	}
+
+	who, what = r.crowds.keyOf(who, what, now)
+	c := r.clientOf(who)
 	if !r.repeat(c, &what, now, bytes) {
 		wall := r.wallMs.Load() + now
 		what.Resource.Name = strings.Clone(what.Resource.Name)
 		r.add(c, &row{Access: what, firstMs: wall, lastMs: wall, at: now, bytes: bytes, recent: [2]int64{bytes}})
 		r.changed.Store(true)
 	}
-	r.mu.Unlock()
-
-	if cache != nil {
-		cache.client.Store(c)
-	}
-	r.foldIfFull()
+	return c
 }
 
 // repeat updates a row, and reports whether the client has it.

@@ -368,7 +368,7 @@ func FuzzFile(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r := newRig(t, 4<<10)
-		r.replaceFile(seal(body))
+		r.replaceFile(seal(append([]byte(magic), body...)))
 		r.start()
 		r.Note(nil, user("b", "c"), Read("gone", kafkaproto.TopicID{1}), 1)
 		r.pass(time.Minute)

@@ -12,14 +12,24 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// Report answers the query of a caller who may describe the cluster.
+// InTurn runs the work for a query after that for earlier ones, because each can need a copy of all rows.
+func (r *Recorder) InTurn(work func()) {
+	if r != nil {
+		r.querying.Lock()
+		defer r.querying.Unlock()
+	}
+	work()
+}
+
+// Report answers the query of a caller who may describe the cluster, or who has its OwnerPermission.
 func (r *Recorder) Report(q uses.Query, mayDescribe func(acl.Resource) bool) uses.Report {
 	if r == nil {
 		return uses.Report{Off: true}
 	}
 	now := r.follow()
-	report := uses.Report{Rows: r.rows(now, r.selection(q, now))}
+	selected := r.selection(q, now)
 
+	var report uses.Report
 	r.mu.Lock()
 	report.Brokers = slices.Sorted(maps.Keys(r.coverage.directories))
 	report.WatchedMs = r.coverage.watched(now)
@@ -28,14 +38,20 @@ func (r *Recorder) Report(q uses.Query, mayDescribe func(acl.Resource) bool) use
 
 	switch q.View {
 	case uses.ByTopic:
-		report.Topics = slices.DeleteFunc(r.topics(report.Rows, now), func(t uses.Topic) bool { return !mayDescribe(acl.Topic(t.Name)) })
-		report.Rows = nil
+		report.Topics = slices.DeleteFunc(r.topics(now, selected), func(t uses.Topic) bool { return !mayDescribe(acl.Topic(t.Name)) })
 	case uses.ByClient:
-		sumByClient(&report)
+		report.Rows, report.Truncated = limitClients(r.clientRows(now, selected))
 	default:
-		all := len(report.Rows)
-		report.Rows = slices.DeleteFunc(report.Rows, func(row uses.Row) bool { return !row.Unnamed && !mayDescribe(row.Resource) })
-		report.Hidden = len(report.Rows) < all
+		all := r.rows(now, selected)
+		report.Rows = slices.DeleteFunc(all, func(row uses.Row) bool {
+			isNameless := row.ListsTopics() || (row.Unnamed && row.Resource.Name == "")
+			return !isNameless && !mayDescribe(row.Resource)
+		})
+		report.Hidden = len(report.Rows) < len(all)
+	}
+	if q.Groups && q.Topic != "" {
+		groups := r.groupsOfReaders(q.Topic, now)
+		report.Rows = append(report.Rows, slices.DeleteFunc(groups, func(row uses.Row) bool { return !mayDescribe(row.Resource) })...)
 	}
 	if q.Topic != "" && !mayDescribe(acl.Topic(q.Topic)) { // Not even Hidden may show that the topic exists.
 		report.Rows = nil
@@ -60,12 +76,12 @@ func (r *Recorder) selection(q uses.Query, now int64) func(*row) bool {
 			return false
 		case q.Topic != "":
 			return topics[row.TopicID]
-		case q.View == uses.ByTopic && joinsGroup(row.Access):
+		case q.View == uses.ByTopic && row.JoinsGroup():
 			return true
 		case q.View == uses.ByTopic || q.View == uses.ByRecords:
 			return row.Records() && img.TopicByID(row.TopicID) != nil
 		}
-		return q.View == uses.ByClient || row.Operation != 0
+		return q.View == uses.ByClient || row.Operation != 0 || (q.Listings && row.ListsTopics())
 	}
 }
 
@@ -79,29 +95,72 @@ func (r *Recorder) rows(now int64, selected func(*row) bool) (all []uses.Row) {
 	})
 
 	all = make([]uses.Row, 0, count)
-	rateMs := max(min(now, rateSlotMs+now%rateSlotMs), 1000)
 	r.each(func(row *row) {
 		if selected(row) {
-			recent := row.recentAt(now)
-			all = append(all, uses.Row{Client: row.client.Client, Access: row.Access, Totals: uses.Totals{
-				FirstMs: row.firstMs, LastMs: row.lastMs, IdleMs: max(now-row.at, 0),
-				Bytes: row.bytes, BytesPerSec: (recent[0] + recent[1]) * 1000 / rateMs,
-			}})
+			all = append(all, row.export(now))
 		}
 	})
 	return all
 }
 
-// topics sums up rows for each topic other than Kafka's internal ones.
-func (r *Recorder) topics(rows []uses.Row, now int64) (all []uses.Topic) {
-	img, places := r.o.Image(), make(map[kafkaproto.TopicID]int)
-	jobs := r.jobsByTopic(img, rows)
+func (r *row) export(now int64) uses.Row {
+	recent := r.recentAt(now)
+	rateMs := max(min(now, rateSlotMs+now%rateSlotMs), 1000)
+	return uses.Row{Client: r.client.Client, Access: r.Access, Totals: uses.Totals{
+		FirstMs: r.firstMs, LastMs: r.lastMs, IdleMs: max(now-r.at, 0),
+		Bytes: r.bytes, BytesPerSec: (recent[0] + recent[1]) * 1000 / rateMs,
+	}}
+}
+
+// groupsOfReaders returns the rows for the groups of the clients that read a topic or its views. A group's coordinator has
+// both, because members subscribe and commit there.
+func (r *Recorder) groupsOfReaders(topic string, now int64) []uses.Row {
+	img := r.o.Image()
+	t := img.Topic(topic)
+	if t == nil {
+		return nil
+	}
+	names := map[string]bool{topic: true}
+	for _, view := range img.Views(t.ID) {
+		names[view.Name] = true
+	}
+
+	readers := make(map[*client]bool)
+	r.each(func(row *row) {
+		isOneClient := !row.client.Merged || row.client.Host.IsValid()
+		if isOneClient && row.ReadsTopic() && names[row.Resource.Name] {
+			readers[row.client] = true
+		}
+	})
+	return r.rows(now, func(row *row) bool { return readers[row.client] && row.JoinsGroup() })
+}
+
+// clientRows sums up the selected rows of each client.
+func (r *Recorder) clientRows(now int64, selected func(*row) bool) (all []uses.Row) {
+	var previous *client
+	r.each(func(row *row) {
+		switch {
+		case !selected(row):
+		case row.client == previous:
+			all[len(all)-1].Add(row.export(now).Totals)
+		default:
+			all = append(all, uses.Row{Client: row.client.Client, Totals: row.export(now).Totals})
+			previous = row.client
+		}
+	})
+	return all
+}
+
+// topics sums up the selected rows for each topic other than Kafka's internal ones.
+func (r *Recorder) topics(now int64, selected func(*row) bool) (all []uses.Topic) {
+	img := r.o.Image()
+	places := make(map[kafkaproto.TopicID]int)
 	r.mu.Lock()
 	for t := range img.Topics() {
 		if t.Internal {
 			continue
 		}
-		topic := uses.Topic{Name: t.Name, Job: jobs[t.Name]}
+		topic := uses.Topic{Name: t.Name}
 		if seen, known := r.coverage.topics[t.ID]; known {
 			topic.KnownMs = now - seen
 		}
@@ -110,32 +169,35 @@ func (r *Recorder) topics(rows []uses.Row, now int64) (all []uses.Topic) {
 	}
 	r.mu.Unlock()
 
-	for _, row := range rows {
+	groups := groupNames{whole: make(map[string]bool), stems: make(map[string]bool)}
+	r.each(func(row *row) {
+		if !selected(row) {
+			return
+		}
+		groups.add(row.Access)
 		if t := img.TopicByID(row.TopicID); t != nil {
 			for _, id := range [...]kafkaproto.TopicID{t.ID, t.ViewOf} {
 				if at, listed := places[id]; listed {
-					all[at].Use(row.LastMs, row.IdleMs)
+					all[at].Use(row.lastMs, max(now-row.at, 0))
 				}
 			}
 		}
+	})
+
+	jobs := r.jobsByTopic(img, groups)
+	for i := range all {
+		all[i].Job = jobs[all[i].Name]
 	}
 	return all
 }
 
-func (r *Recorder) jobsByTopic(img *meta.Image, rows []uses.Row) map[string]string {
-	groups := make(map[string]bool)
-	for i := range rows {
-		if joinsGroup(rows[i].Access) {
-			groups[rows[i].Resource.Name] = true
-		}
-	}
-
+func (r *Recorder) jobsByTopic(img *meta.Image, groups groupNames) map[string]string {
 	jobs := make(map[string]string)
 	for t := range img.Topics() {
 		switch {
 		case img.Mirrored(t.Name) != nil:
 			jobs[t.Name] = "a mirror writes it"
-		case isChangelog(t.Name, groups):
+		case groups.mayRestoreFrom(t.Name):
 			jobs[t.Name] = "Kafka Streams may restore its state from it"
 		}
 	}
@@ -148,36 +210,53 @@ func (r *Recorder) jobsByTopic(img *meta.Image, rows []uses.Row) map[string]stri
 	return jobs
 }
 
-// isChangelog reports whether a topic may back a state store of one of the groups. A running application neither writes
-// nor reads it while the store is unchanged. The empty name stands for the groups whose names are lost.
-func isChangelog(topic string, groups map[string]bool) bool {
+// groupNames has the groups that clients have joined. Of those whose names are lost it has the stems, which may be empty.
+type groupNames struct{ whole, stems map[string]bool }
+
+func (g groupNames) add(a uses.Access) {
+	switch {
+	case !a.JoinsGroup():
+	case a.Unnamed:
+		g.stems[a.Resource.Name] = true
+	default:
+		g.whole[a.Resource.Name] = true
+	}
+}
+
+// mayRestoreFrom reports whether a topic may back a state store of one of the groups. A running application neither writes
+// nor reads it while the store is unchanged.
+func (g groupNames) mayRestoreFrom(topic string) bool {
 	rest, found := strings.CutSuffix(topic, "-changelog")
 	if !found {
 		return false
 	}
 
 	for end := range len(rest) {
-		if rest[end] == '-' && groups[rest[:end]] {
+		isGroup := rest[end] == '-' && g.whole[rest[:end]]
+		if isGroup || g.stems[rest[:end]] {
 			return true
 		}
 	}
-	return groups[""]
+	return false
 }
 
-func sumByClient(r *uses.Report) {
-	for i := range r.Rows {
-		r.Rows[i].Access = uses.Access{}
+// limitClients returns at most uses.MaxClients rows. It merges generated client ids before it omits any client.
+func limitClients(all []uses.Row) (rows []uses.Row, truncated bool) {
+	if len(all) > uses.MaxClients {
+		for i := range all {
+			all[i].Client = all[i].Stemmed()
+		}
+		all = uses.Sum(all)
 	}
-	r.Rows = uses.Sum(r.Rows)
-	if len(r.Rows) <= uses.MaxClients {
-		return
+	if len(all) <= uses.MaxClients {
+		return all, false
 	}
 
 	// Each user's first client outranks any user's second, so that no user can push the others out.
-	slices.SortFunc(r.Rows, uses.Busiest)
+	slices.SortFunc(all, uses.Busiest)
 	var rounds [][]uses.Row
 	counts := make(map[string]int)
-	for _, row := range r.Rows {
+	for _, row := range all {
 		n := counts[row.Principal.String()]
 		counts[row.Principal.String()]++
 		if n == len(rounds) {
@@ -185,6 +264,5 @@ func sumByClient(r *uses.Report) {
 		}
 		rounds[n] = append(rounds[n], row)
 	}
-	r.Rows = slices.Concat(rounds...)[:uses.MaxClients]
-	r.Truncated = true
+	return slices.Concat(rounds...)[:uses.MaxClients], true
 }

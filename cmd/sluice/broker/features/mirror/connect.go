@@ -23,15 +23,13 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/hostwatch"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/kerberos"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 )
-
-// ClientIDPrefix begins the client id with which a mirror of any release reads its source.
-const ClientIDPrefix = "sluice-mirror-"
 
 const (
 	// sourceTimeout bounds connecting to a source broker. It holds over 30 round trips
@@ -59,7 +57,7 @@ func connect(n network.Network, name string, s mirrors.Source) (source, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.MaxVersions(ask.Versions()),
-		kgo.SeedBrokers(s.Brokers...), kgo.ClientID(ClientIDPrefix + name), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(s.Brokers...), kgo.ClientID(uses.MirrorClientIDPrefix + name), kgo.DisableClientMetrics(),
 		kgo.RetryTimeout(retryFor), kgo.RequestRetries(3),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.BrokerMaxReadBytes(maxResponseBytes),
 	}
