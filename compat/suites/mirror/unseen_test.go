@@ -104,3 +104,20 @@ func TestDryRunNeedsEveryLocalCoordinator(t *testing.T) {
 		})
 	})
 }
+
+func TestNewTopicThatTheLoginCannotSeeIsAGap(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		old, s := startSecured(t), startSite(t, 1)
+		old.Sluice("topic create orders -p 1")
+		old.grant(allow("copy", kadm.OpRead, kadm.OpDescribeConfigs).Topics("orders"))
+		s.Expect(0, "may hide topics", "mirror create m --groups=false --from "+old.secure+" --source-config "+old.properties)
+		old.grant(allow("copy", kadm.OpDescribe).Clusters())
+		s.Await("no gap prevents", "mirror promote m --dry-run")
+
+		old.Sluice("topic create refunds -p 1")
+		s.Expect(4, `gaps prevent the promotion \(topics:refunds\)`, "mirror promote m --yes")
+		s.Await("refunds.*denies access", "mirror status m")
+		s.Sluice("mirror alter m --topics ord.*")
+		s.Await("is promoted", "mirror promote m --yes")
+	})
+}

@@ -166,7 +166,7 @@ func (s *Service) create(ctx context.Context, actor audit.Actor, req *mirrors.Re
 	if r, err := s.runner(m.Name); err == nil {
 		bounded, cancel := context.WithTimeout(ctx, requestTimeout/2) // the active controller creates any remaining topics
 		defer cancel()
-		found = r.syncMetadata(bounded, m)
+		found = r.syncMetadata(bounded, m, 0)
 	}
 	return s.status(ctx, m, found), nil
 }

@@ -24,7 +24,7 @@ func (s *Service) preview(ctx context.Context, actor audit.Actor, req *mirrors.R
 		return none, err
 	}
 	defer r.source.Close()
-	o := draft.observe(m, nil, r.syncMetadata(ctx, m))
+	o := draft.observe(m, nil, r.syncMetadata(ctx, m, 0))
 	status, img := statusOf(m, o, gapsOf(o, nil)), draft.image.Load()
 	status.Planned = make(map[string]int)
 	for _, t := range topicsOf(img, m.Name) {

@@ -152,7 +152,7 @@ func (p *promotion) planned(ctx context.Context) error {
 	if err := p.enter(ctx, mirrors.Paused); err != nil {
 		return err
 	}
-	p.found = p.r.syncMetadata(ctx, p.m)
+	p.found = p.r.syncMetadata(ctx, p.m, 0)
 	settled, err := p.survey(ctx, stepSettle)
 	p.found.fail(gapCluster, "", "", err)
 	p.copyGroups(ctx, stepFinalGroups)
@@ -169,7 +169,7 @@ func (p *promotion) planned(ctx context.Context) error {
 // inspect watches the source of an active mirror for quietPeriod. Unless the result is needed, it leaves the groups of a
 // mirror that is otherwise ready to the last checks.
 func (p *promotion) inspect(ctx context.Context, needed bool) (wait bool, err error) {
-	p.found = p.r.syncMetadata(ctx, p.m)
+	p.found = p.r.syncMetadata(ctx, p.m, 0)
 	_, _ = p.survey(ctx, "") // a partition without a leader counts as catching up
 	if p.found.has(gapSource) {
 		return p.judge(nil, nil)

@@ -60,6 +60,7 @@ type runner struct {
 	copier   *copier
 	groups   groupSync
 	held     held
+	searched atomic.Pointer[cleanSearch] // nil unless the last search was clean
 
 	topicNotes, groupNotes noteBoard
 }
@@ -128,7 +129,7 @@ func (s *Service) startLocked(m *meta.Mirror) {
 			if !s.o.Controller.Leadership().Leading {
 				return nil
 			}
-			return r.syncMetadata(ctx, m)
+			return r.syncMetadata(ctx, m, searchInterval)
 		})
 	})
 	s.o.Tasks.Go(func(context.Context) {

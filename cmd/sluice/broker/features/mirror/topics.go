@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -41,8 +42,9 @@ func inParallel[T any](ctx context.Context, items []T, step func(T, *notes)) not
 	return slices.Concat(found...)
 }
 
-// syncMetadata copies topics, partition counts, settings and ACLs.
-func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes) {
+// syncMetadata copies topics, partition counts, settings and ACLs. It may rely on a search for hidden topics that is
+// younger than maxAge.
+func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror, maxAge time.Duration) (found notes) {
 	if r.image.Load().Topic(group.OffsetsTopic) == nil {
 		found.fail(gapCluster, "", "", r.o.EnsureTopic(group.OffsetsTopic))
 	}
@@ -62,7 +64,7 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 	if slices.Sort(names); len(names) == 0 {
 		found.fail(gapTopics, "", "", fmt.Errorf("the source shows no topic that matches %.200q; correct --topics, or the ACLs of the mirror's login", m.Pattern))
 	}
-	found = append(found, r.hiddenTopics(ctx, m, all)...)
+	found = append(found, r.hiddenTopics(ctx, m, all, maxAge)...)
 	// A topic's ACLs come first. Otherwise a wildcard Allow would expose its records until its Deny arrives.
 	failures := r.syncFacts(ctx, m, names)
 	if found = slices.Concat(found, failures, r.checkGroupsVisible(ctx, m)); slices.ContainsFunc(failures, isFailure) && m.ACLs {
@@ -86,34 +88,6 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 		names = s.again
 	}
 	return slices.Concat(found, r.checkChain(ctx, m), r.checkSchemas(m, all))
-}
-
-// hiddenTopics reports the topics that the pattern spells out and that the mirror's login may not describe. A listing
-// omits them silently.
-func (r *runner) hiddenTopics(ctx context.Context, m *meta.Mirror, listed catalog) (found notes) {
-	names := slices.DeleteFunc(spelledOut(m.Pattern), func(name string) bool { return listed.topics[name] != nil })
-	if len(names) == 0 {
-		return nil
-	}
-	asked, err := r.source.catalog(ctx, m, names)
-	found.fail(gapSource, "", "", err)
-	for _, name := range names {
-		if t := asked.topics[name]; t != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			found.fail(gapTopics, name, "", explain(kerr.TopicAuthorizationFailed))
-		}
-	}
-	return found
-}
-
-// spelledOut returns the alternatives of a pattern that are topic names which it matches.
-func spelledOut(pattern string) (names []string) {
-	whole, err := compilePattern(pattern)
-	for name := range strings.SplitSeq(strings.NewReplacer(`\.`, ".", "(", "", ")", "").Replace(pattern), "|") {
-		if err == nil && meta.CheckTopicName(name) == nil && !meta.IsInternal(name) && whole.MatchString(name) {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // topicSync is one copy of the source's topic metadata.
