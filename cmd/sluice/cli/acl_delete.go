@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,7 @@ const aclDeleteBatch = 1000
 func (e *env) aclDeleteCommand() *cobra.Command {
 	var f aclSelection
 	var yes, dryRun bool
+	var since time.Duration
 	cmd := &cobra.Command{
 		Use:     "delete",
 		Aliases: []string{"rm"},
@@ -28,6 +30,9 @@ func (e *env) aclDeleteCommand() *cobra.Command {
 			if len(f.principals)+len(f.resources)+len(f.hosts) == 0 {
 				return usagef("give --principal, --host or a resource, such as --topic")
 			}
+			if since < 0 {
+				return usagef("--since must not be negative")
+			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				found, err := f.find(ctx, c)
 				if err != nil || len(found) == 0 {
@@ -37,7 +42,7 @@ func (e *env) aclDeleteCommand() *cobra.Command {
 				for _, b := range found {
 					what = append(what, "ACL: "+b.String())
 				}
-				e.warnOfDenials(access.WouldDeny(ctx, c.service(), nil, found))
+				e.warnOfDenials(access.WouldDenyWithin(ctx, c.service(), since, nil, found))
 				e.warnOfStops(ctx, c, found, nil)
 				if ok, err := e.confirm("delete", what, yes, dryRun); !ok {
 					return err
@@ -54,6 +59,7 @@ func (e *env) aclDeleteCommand() *cobra.Command {
 	f.register(cmd, acl.AnyPattern)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
+	cmd.Flags().DurationVar(&since, "since", 0, "warn only of clients with a request in this period, such as 1h or 7d")
 	return cmd
 }
 

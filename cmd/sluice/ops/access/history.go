@@ -25,7 +25,7 @@ func readRules(ctx context.Context, c *ops.Client, within time.Duration) (client
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 		return clients.History{}, grants.Rules{}, err
 	}
-	h, err := clients.Read(ctx, c, uses.Query{WithinMs: within.Milliseconds()})
+	h, err := clients.Read(ctx, c, uses.Query{WithinMs: within.Milliseconds(), Listings: true})
 	if h.GroupsHidden { // Every ACL for a group would seem unused.
 		err = ops.Codef(ops.Denied, kerr.ClusterAuthorizationFailed, "seeing the groups of users needs the Alter permission on the cluster")
 	}
@@ -45,10 +45,7 @@ func Suggest(ctx context.Context, c *ops.Client, period time.Duration, o grants.
 	}
 
 	s := grants.Suggest(h.Rows, rules, o)
-	notes := h.Coverage.Notes()
-	if period > 0 {
-		notes = append(notes, "Only the requests of the last "+wording.Millis(period.Milliseconds())+" count.")
-	}
+	notes := coverageNotes(h.Coverage, period)
 	switch {
 	case h.Policy == nil:
 		notes = append(notes, "The brokers have no authorizer, so super users get ACLs too. Applying this file needs one.")
@@ -69,16 +66,26 @@ func Suggest(ctx context.Context, c *ops.Client, period time.Duration, o grants.
 			notes = append(notes, "  "+line)
 		}
 	}
-	section("WARNING: applying this file denies these clients:", grants.Denied(h.Rows, rules, rules.With(s.Bindings(), nil)))
+	effect := grants.Judge(h.Rows, rules, grants.Change{Added: s.Bindings()})
+	section("WARNING: applying this file denies these clients:", effect.Denied)
+	section("WARNING: applying this file may deny these clients:", effect.Possible)
 	for _, why := range slices.Sorted(maps.Keys(s.Omitted)) {
 		section(fmt.Sprintf("Not granted, because %s:", why), s.Omitted[why])
 	}
 	return s.Grants, notes, nil
 }
 
+func coverageNotes(c clients.Coverage, period time.Duration) []string {
+	notes := c.Notes()
+	if period > 0 {
+		notes = append(notes, "Only the requests of the last "+wording.Millis(period.Milliseconds())+" count.")
+	}
+	return notes
+}
+
 // Denials is the effect of a change of ACLs on others.
 type Denials struct {
-	// Warnings name the resources that the change closes, and the recent clients that it denies.
+	// Warnings name the resources that the change closes, and the recent clients that it denies or may deny.
 	Warnings []string
 	// Notes say how far the history can tell.
 	Notes []string
@@ -87,6 +94,11 @@ type Denials struct {
 // WouldDeny describes who loses access if ACLs or blocks are added and removed. It only informs: a failure is a note, and
 // it leaves time for the change.
 func WouldDeny(ctx context.Context, c *ops.Client, added, removed []acl.Binding) Denials {
+	return WouldDenyWithin(ctx, c, 0, added, removed)
+}
+
+// WouldDenyWithin is WouldDeny for the clients of the last period. A period of 0 is the whole history.
+func WouldDenyWithin(ctx context.Context, c *ops.Client, period time.Duration, added, removed []acl.Binding) Denials {
 	closed, err := wouldClose(ctx, c, added)
 	d := Denials{Warnings: closed}
 	onlyAllows := len(removed) == 0 && !slices.ContainsFunc(added, func(b acl.Binding) bool { return b.Permission != acl.Allow })
@@ -101,7 +113,7 @@ func WouldDeny(ctx context.Context, c *ops.Client, added, removed []acl.Binding)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	h, rules, err := readRules(ctx, c, 0)
+	h, rules, err := readRules(ctx, c, period)
 	if err == nil && !h.Coverage.Answered() {
 		err = errors.New(h.Coverage.Doubt(0))
 	}
@@ -110,15 +122,42 @@ func WouldDeny(ctx context.Context, c *ops.Client, added, removed []acl.Binding)
 		return d
 	}
 
-	denied := grants.Denied(h.Rows, rules, rules.With(added, removed))
-	for _, line := range describeClients(denied) {
+	d.add(grants.Judge(h.Rows, rules, grants.Change{Added: added, Removed: removed}), h.Coverage)
+	d.Notes = append(d.Notes, coverageNotes(h.Coverage, period)...)
+	return d
+}
+
+// add says that a change denies no client only if every row that exists has been judged.
+func (d *Denials) add(e grants.Effect, c clients.Coverage) {
+	for _, line := range describeClients(e.Denied) {
 		d.Warnings = append(d.Warnings, "this denies "+line)
 	}
-	if len(denied) == 0 {
-		d.Notes = []string{"This denies no client in the history."}
+	for _, line := range describeClients(e.Possible) {
+		d.Warnings = append(d.Warnings, "this may deny "+line)
 	}
-	d.Notes = append(d.Notes, h.Coverage.Notes()...)
-	return d
+
+	switch {
+	case len(e.Denied)+len(e.Possible) > 0:
+	case len(c.Missing) > 0 || c.Hidden:
+		d.Notes = append(d.Notes, "Cannot tell whether this denies a client, because a part of the history is unavailable.")
+	default:
+		d.Notes = append(d.Notes, "This denies no client in the history.")
+	}
+
+	if len(e.Listers) > 0 {
+		d.Notes = append(d.Notes, "These readers list all topics, and will miss new ones without an error if they read by a pattern: "+userList(e.Listers)+".")
+	}
+	if len(e.Details) > 0 {
+		d.Notes = append(d.Notes, "Commands of these users will omit details, such as a time lag: "+userList(e.Details)+".")
+	}
+}
+
+func userList(rows []uses.Row) string {
+	users := make(map[string]bool)
+	for i := range rows {
+		users[fmt.Sprintf("%.200q", cmp.Or(rows[i].Principal.String(), "several users"))] = true
+	}
+	return wording.SomeOf(slices.Sorted(maps.Keys(users)))
 }
 
 // describeClients returns a line for each client, by user and then the most recent first. Only a user's own clients can
@@ -161,13 +200,18 @@ func describeClients(rows []uses.Row) (lines []string) {
 
 func describeRow(row *uses.Row) (client, access string) {
 	client = fmt.Sprintf("client %.200q at %s", row.ClientID, row.Host)
-	if row.Merged {
+	switch {
+	case row.Merged && row.Host.IsValid():
+		client = fmt.Sprintf("clients %.200q at %s", row.ClientID+"*", row.Host)
+	case row.Merged:
 		client = "several clients"
 	}
 
 	switch {
 	case row.Resource.Type == acl.TypeCluster:
 		return client, fmt.Sprintf("%s on the cluster", row.Operation)
+	case row.Unnamed && row.Resource.Name != "":
+		return client, fmt.Sprintf("%s on some %s that begins with %.200q", row.Operation, row.Resource.Type, row.Resource.Name)
 	case row.Unnamed:
 		return client, fmt.Sprintf("%s on some %s", row.Operation, row.Resource.Type)
 	}

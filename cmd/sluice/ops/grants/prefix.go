@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,10 +11,6 @@ import (
 )
 
 var (
-	// generated matches a UUID, a hash, a time or a long random number at the start of a name or after a separator.
-	generated = regexp.MustCompile(`(?:^|[-_.:/])([[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[[:xdigit:]]{16,}|\d{5,})`)
-	// toolGroup matches the groups of Kafka's tools, whose random numbers can be short.
-	toolGroup = regexp.MustCompile(`^((?:console|perf)-consumer-)\d+$`)
 	// taskNumber ends the transactional ids of Streams and of Connect's source tasks. They start with the group's name.
 	taskNumber = regexp.MustCompile(`-\d+(?:_\d+)?$`)
 	// streamsTopic ends the internal topics of Streams. They start with the application id, which is the group's name.
@@ -35,7 +32,7 @@ func indexNames(rows []uses.Row) names {
 	for i := range rows {
 		row := &rows[i]
 		n.rows[row.Resource.Type] = append(n.rows[row.Resource.Type], row)
-		if row.Resource.Type == acl.TypeGroup && row.Operation == acl.Read && !row.Denied {
+		if row.JoinsGroup() {
 			n.groups[membership{row.Principal.String(), row.Resource.Name}] = true
 		}
 	}
@@ -47,22 +44,17 @@ func indexNames(rows []uses.Row) names {
 }
 
 // stem returns the part of a generated name that the client's next names will share, or "".
-func (n names) stem(row *uses.Row) (stem string) {
+func (n names) stem(row *uses.Row) string {
 	name, kind := row.Resource.Name, row.Resource.Type
-	if kind == acl.TypeGroup || kind == acl.TypeTransactionalID {
-		if at := generated.FindStringSubmatchIndex(name); at != nil {
-			stem = name[:at[2]]
-		}
-	}
-
+	stem, _ := uses.Stem(row.Resource)
+	_, isRandom := uses.RandomStem(name)
 	switch {
-	case stem != "":
-	case kind == acl.TypeGroup && toolGroup.MatchString(name):
-		stem = toolGroup.FindStringSubmatch(name)[1]
-	case kind == acl.TypeGroup && strings.HasPrefix(name, "connect-") && strings.HasPrefix(row.ClientID, "connector-consumer-"):
+	case row.Unnamed:
+		stem = name
+	case kind == acl.TypeGroup && stem == "" && strings.HasPrefix(name, "connect-") && strings.HasPrefix(row.ClientID, "connector-consumer-"):
 		stem = "connect-"
-	case kind == acl.TypeTransactionalID && taskNumber.MatchString(name), kind == acl.TypeTopic && streamsTopic.MatchString(name):
-		stem = n.ownGroupPrefix(row)
+	case kind == acl.TypeTransactionalID && !isRandom && taskNumber.MatchString(name), kind == acl.TypeTopic && streamsTopic.MatchString(name):
+		stem = cmp.Or(n.ownGroupPrefix(row), stem)
 	}
 	if !meaningful.MatchString(stem) {
 		return ""
@@ -100,4 +92,9 @@ func (n names) denialUnder(b acl.Binding, selected func(*uses.Row) bool) *uses.R
 		}
 	}
 	return nil
+}
+
+func looksGenerated(r acl.Resource) bool {
+	_, generated := uses.Stem(r)
+	return generated
 }

@@ -1,8 +1,6 @@
 package grants
 
 import (
-	"slices"
-
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -29,9 +27,14 @@ func (r Rules) With(added, removed []acl.Binding) Rules {
 }
 
 // decide repeats the check that a row stands for, with the alternatives that the broker accepts for it. Only wildcards
-// match a name, a user or a host that the row has lost.
+// match a name, a user or a host that the row has lost, and only prefixes match a stem.
 func (r Rules) decide(row *uses.Row) acl.Decision {
-	d := r.Policy.Decide(r.ACLs, row.Principal.Request(row.Host, row.Operation, row.Resource))
+	resource := row.Resource
+	if row.Unnamed && resource.Type != acl.TypeCluster {
+		resource.Name += "\xff" // No ACL has this byte, because it is not UTF-8.
+	}
+
+	d := r.Policy.Decide(r.ACLs, row.Principal.Request(row.Host, row.Operation, resource))
 	if d.Allowed {
 		return d
 	}
@@ -45,11 +48,4 @@ func (r Rules) decide(row *uses.Row) acl.Decision {
 		return acl.Decision{Allowed: true}
 	}
 	return d
-}
-
-// Denied returns the rows of successful requests that the rules allow before a change, but not after it.
-func Denied(rows []uses.Row, before, after Rules) []uses.Row {
-	return slices.DeleteFunc(slices.Clone(rows), func(row uses.Row) bool {
-		return row.Denied || row.Operation == 0 || after.decide(&row).Allowed || !before.decide(&row).Allowed
-	})
 }

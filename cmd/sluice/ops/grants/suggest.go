@@ -20,7 +20,7 @@ type Options struct {
 	FromScratch bool
 }
 
-// Suggestion has the least ACLs that cover a history: without any one of them, a row is denied.
+// Suggestion has the least ACLs that cover a history: without any one of them, a row or its forecast is denied.
 type Suggestion struct {
 	// Grants are sorted by principal and resource.
 	Grants []Grant
@@ -72,14 +72,24 @@ type suggester struct {
 	allows      []acl.Binding        // of current
 	hostLimited map[string]bool      // by principal
 	denials     map[acl.Binding]bool // true if the prefix has a denied name of another kind
+	members     members
+	listers     map[string]bool      // by principal
+	forecasts   map[*uses.Row]string // the reason for each row that the history lacks
 }
 
-// Suggest returns the ACLs that the rows need once allow.everyone.if.no.acl.found and the ACLs of OpensToAll are gone.
-func Suggest(rows []uses.Row, current Rules, o Options) Suggestion {
-	s := suggester{
+func newSuggester(rows []uses.Row, current Rules, o Options) *suggester {
+	s := &suggester{
 		names: indexNames(rows), current: current, lasting: Rules{Policy: acl.Policy{SuperUsers: current.Policy.SuperUsers}, ACLs: current.ACLs},
 		needs: make(map[acl.Binding][]*uses.Row), hostLimited: make(map[string]bool), denials: make(map[acl.Binding]bool),
+		members: membersOf(rows), listers: make(map[string]bool), forecasts: make(map[*uses.Row]string),
 	}
+	for _, row := range listingReaders(rows) {
+		s.listers[row.Principal.String()] = true
+	}
+	for _, n := range forecast(rows, current) {
+		s.forecasts[&n.Row] = n.reason
+	}
+
 	for _, b := range current.ACLs.All() {
 		if b.Permission != acl.Allow {
 			continue
@@ -92,16 +102,26 @@ func Suggest(rows []uses.Row, current Rules, o Options) Suggestion {
 			s.hostLimited[b.Principal] = true
 		}
 	}
+	return s
+}
+
+// Suggest returns the ACLs that the rows need once allow.everyone.if.no.acl.found and the ACLs of OpensToAll are gone.
+func Suggest(rows []uses.Row, current Rules, o Options) Suggestion {
+	s := newSuggester(rows, current, o)
+	all := slices.Collect(maps.Keys(s.forecasts))
+	for i := range rows {
+		all = append(all, &rows[i])
+	}
 
 	var direct, idempotent []*uses.Row
 	omitted := make(map[Omission][]*uses.Row)
-	for i := range rows {
-		row := &rows[i]
+	for _, row := range all {
 		selected := len(o.Principals) == 0 || row.Principal.IsZero() || slices.Contains(o.Principals, row.Principal.String())
 		if row.Operation == 0 || !selected {
 			continue
 		}
 		switch why := s.omission(row); {
+		case why != "" && s.forecasts[row] != "": // Its client has not asked for this.
 		case why != "":
 			omitted[why] = append(omitted[why], row)
 		case row.Operation == acl.IdempotentWrite:
@@ -137,7 +157,9 @@ func literal(row *uses.Row) acl.Binding {
 
 func (s *suggester) omission(row *uses.Row) Omission {
 	b := literal(row)
-	wildcard := b.Principal == acl.Everyone || b.Name == acl.Wildcard || (b.Type == acl.TypeTopic && strings.ContainsAny(b.Name, "*,"))
+	readsAsWildcard := b.Name == acl.Wildcard || (b.Type == acl.TypeTopic && strings.ContainsAny(b.Name, "*,"))
+	wildcard := b.Principal == acl.Everyone || (readsAsWildcard && s.forecasts[row] != mirrorReason)
+	hasLostName := row.Unnamed && s.bindingFor(row).Pattern != acl.Prefixed
 	switch {
 	case row.Anonymous:
 		return Anonymous
@@ -145,7 +167,7 @@ func (s *suggester) omission(row *uses.Row) Omission {
 		return Attempted
 	case row.ClientID == uses.DetailsClientID:
 		return Detail
-	case row.Unnamed || row.Principal.IsZero():
+	case hasLostName || row.Principal.IsZero():
 		return Forgotten
 	case wildcard || b.Validate() != nil || !strings.HasPrefix(b.Principal, "User:") || !slices.Contains(b.Type.Operations(), b.Operation):
 		return Unfit
@@ -213,7 +235,11 @@ func (s *suggester) review(b acl.Binding) (reasons []string) {
 	switch {
 	case b.Pattern == acl.Prefixed:
 		first := slices.MinFunc(rows, func(a, b *uses.Row) int { return cmp.Compare(a.Resource.Name, b.Resource.Name) })
-		reasons = append(reasons, fmt.Sprintf("A prefix for generated names, such as %.200q.", first.Resource.Name))
+		example := first.Resource.Name
+		if first.Unnamed {
+			example += "..."
+		}
+		reasons = append(reasons, fmt.Sprintf("A prefix for generated names, such as %.200q.", example))
 		if others := s.othersUnder(b); len(others) > 0 {
 			reasons = append(reasons, "It also covers names that others use: "+wording.SomeOf(others)+".")
 		}
@@ -222,7 +248,7 @@ func (s *suggester) review(b acl.Binding) (reasons []string) {
 		}
 	case s.stem(rows[0]) != "":
 		reasons = append(reasons, "The name looks generated, but its prefix would cover an attempt that was denied.")
-	case b.Type != acl.TypeTopic && generated.MatchString(b.Name):
+	case looksGenerated(acl.Resource{Type: b.Type, Name: b.Name}):
 		reasons = append(reasons, "The name looks generated, but has no prefix. The client's next name will be denied.")
 	case b.Type == acl.TypeCluster && slices.Contains([]acl.Operation{acl.Alter, acl.AlterConfigs, acl.ClusterAction}, b.Operation):
 		reasons = append(reasons, b.Operation.String()+" on the cluster makes the user an administrator.")
@@ -230,6 +256,7 @@ func (s *suggester) review(b acl.Binding) (reasons []string) {
 		reasons = append(reasons, "Only Sluice's own tools asked for this. They also ask for details that they can do without.")
 	}
 
+	reasons = append(reasons, s.reviewFuture(b)...)
 	if slices.ContainsFunc(rows, func(row *uses.Row) bool { return !s.current.decide(row).Allowed }) {
 		reasons = append(reasons, "The present ACLs deny this. Was it revoked on purpose?")
 	}
@@ -239,12 +266,42 @@ func (s *suggester) review(b acl.Binding) (reasons []string) {
 	return reasons
 }
 
+// reviewFuture says where a grant is for work that its user has not done yet, and where it may be too little for such work.
+func (s *suggester) reviewFuture(b acl.Binding) (reasons []string) {
+	rows := s.needs[b]
+	readsTopic := b.Type == acl.TypeTopic && b.Operation == acl.Read
+	switch {
+	case slices.ContainsFunc(rows, func(row *uses.Row) bool { return s.forecasts[row] == mirrorReason }):
+		reasons = append(reasons, mirrorReason)
+	case readsTopic && !slices.ContainsFunc(rows, (*uses.Row).Records):
+		reasons = append(reasons, spareReason)
+	}
+
+	if readsTopic && s.listers[b.Principal] && b.Name != acl.Wildcard {
+		reasons = append(reasons, "The user also lists all topics. If it reads by a pattern, grant Read on a prefix, or it misses new topics without an error.")
+	}
+	if users := s.members.users[b.Name]; b.Type == acl.TypeGroup && b.Operation == acl.Read && len(users) > 1 {
+		var others []string
+		for user := range users {
+			if user != b.Principal {
+				others = append(others, fmt.Sprintf("%.200q", user))
+			}
+		}
+		slices.Sort(others)
+		reasons = append(reasons, "The user shares this group with "+wording.SomeOf(others)+". To take over their work, it needs their ACLs.")
+	}
+	return reasons
+}
+
+func isOwnTool(row *uses.Row) bool {
+	return row.Software == "sluice" || row.ClientID == uses.HTTPClientID || row.ClientID == uses.DetailsClientID
+}
+
 // mayBeForDetails reports whether the command line, the console or the HTTP API may have asked without the user's naming
 // the resource, as for the settings of all topics in a listing. A broker cannot tell such a request from a necessary one.
 func mayBeForDetails(row *uses.Row) bool {
-	ownTool := row.Software == "sluice" || row.ClientID == uses.HTTPClientID
 	forSchemas := row.ClientID == uses.HTTPClientID && row.Resource.Type == acl.TypeTopic // The registry needs Describe.
-	return ownTool && (row.Operation == acl.DescribeConfigs || (row.Operation == acl.Describe && !forSchemas))
+	return isOwnTool(row) && (row.Operation == acl.DescribeConfigs || (row.Operation == acl.Describe && !forSchemas))
 }
 
 // othersUnder lists the names under a prefix that the history or an Allow connects with another principal.

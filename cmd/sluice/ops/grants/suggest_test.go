@@ -20,6 +20,9 @@ func did(user string, op acl.Operation, r acl.Resource, changes ...func(*uses.Ro
 		Client: uses.Client{Principal: acl.NewPrincipal("User:" + user), Host: netip.MustParseAddr("10.0.0.1"), Anonymous: user == "ANONYMOUS"},
 		Access: uses.Access{Operation: op, Resource: r},
 	}
+	if row.ReadsTopic() {
+		row.TopicID[0] = 1
+	}
 	for _, change := range changes {
 		change(&row)
 	}
@@ -160,6 +163,11 @@ func TestSuggest(t *testing.T) {
 	}
 }
 
+// deniedBy returns the rows that a change is certain to deny.
+func deniedBy(rows []uses.Row, before Rules, added, removed []acl.Binding) []uses.Row {
+	return Judge(rows, before, Change{Added: added, Removed: removed}).Denied
+}
+
 func TestDenied(t *testing.T) {
 	orders := acl.Topic("orders")
 	rows := []uses.Row{
@@ -171,10 +179,10 @@ func TestDenied(t *testing.T) {
 	closed.Policy.AllowIfNoACL = false
 
 	for name, c := range map[string]struct{ got, want []uses.Row }{
-		"the first ACL":  {Denied(rows, open, open.With([]acl.Binding{write}, nil)), rows[2:3]},
-		"the last Write": {Denied(rows, closed, closed.With(nil, []acl.Binding{write})), rows[:2]},
-		"a block":        {Denied(rows, closed, closed.With([]acl.Binding{acl.BlockOf("User:admin")}, nil)), rows[4:5]},
-		"a Deny":         {Denied(rows, closed, closed.With([]acl.Binding{deny("*", acl.Create, acl.Cluster())}, nil)), rows[5:]},
+		"the first ACL":  {deniedBy(rows, open, []acl.Binding{write}, nil), rows[2:3]},
+		"the last Write": {deniedBy(rows, closed, nil, []acl.Binding{write}), rows[:2]},
+		"a block":        {deniedBy(rows, closed, []acl.Binding{acl.BlockOf("User:admin")}, nil), rows[4:5]},
+		"a Deny":         {deniedBy(rows, closed, []acl.Binding{deny("*", acl.Create, acl.Cluster())}, nil), rows[5:]},
 	} {
 		if !slices.Equal(c.got, c.want) {
 			t.Errorf("%s denies %v, want %v", name, c.got, c.want)
@@ -190,6 +198,7 @@ func randomRow(r *rand.Rand) uses.Row {
 	row := did(pick(r, "a", "a", "a", "b", "admin", "ANONYMOUS"), pick(r, resource.Type.Operations()...), resource)
 	row.Host = pick(r, row.Host, netip.MustParseAddr("10.0.0.2"), netip.Addr{})
 	row.Denied = r.IntN(12) == 0
+	subscribes(&row) // A forecast would need ACLs that no row does.
 	if resource.Type == acl.TypeTopic && r.IntN(2) == 0 {
 		row.OrCluster = map[acl.Operation]acl.Operation{acl.Create: acl.Create, acl.Describe: acl.ClusterAction}[row.Operation]
 	}
@@ -237,7 +246,7 @@ func TestSuggestionIsSufficientAndMinimal(t *testing.T) {
 			}
 		}
 		for _, b := range s.Bindings() {
-			if b.Validate() != nil || b.Name == "*" || len(Denied(seen, final, final.With(nil, []acl.Binding{b}))) == 0 {
+			if b.Validate() != nil || b.Name == "*" || len(deniedBy(seen, final, nil, []acl.Binding{b})) == 0 {
 				t.Fatalf("seed %d: %s is not needed", seed, b)
 			}
 		}

@@ -228,6 +228,7 @@ func WriteYAML(w io.Writer, root *yaml.Node) error {
 	encoder := yaml.NewEncoder(wording.JSONStream(w))
 	encoder.SetIndent(2)
 	quoteControls(root)
+	quoteTyped(root)
 	return errors.Join(encoder.Encode(root), encoder.Close())
 }
 

@@ -20,19 +20,15 @@ func EncodeSuggestion(all []grants.Grant, notes []string) ([]byte, error) {
 	}
 
 	f := &File{}
-	var reviews [][]string // for each entry
+	var entries [][]grants.Grant
 	for i, g := range all {
 		f.acls = append(f.acls, grant{Binding: g.Binding})
 		previous := all[max(i-1, 0)].Binding
 		previous.Operation = g.Operation
 		if i == 0 || previous != g.Binding {
-			reviews = append(reviews, nil)
+			entries = append(entries, nil)
 		}
-		for _, reason := range g.Review {
-			if line, last := comment("REVIEW: "+reason), &reviews[len(reviews)-1]; !slices.Contains(*last, line) {
-				*last = append(*last, line)
-			}
-		}
+		entries[len(entries)-1] = append(entries[len(entries)-1], g)
 	}
 
 	var root yaml.Node
@@ -40,10 +36,34 @@ func EncodeSuggestion(all []grants.Grant, notes []string) ([]byte, error) {
 		return nil, err
 	}
 	for i, entry := range root.Content[1].Content {
-		entry.HeadComment = strings.Join(reviews[i], "\n")
+		entry.HeadComment = reviewOf(entries[i])
 	}
 	err := WriteYAML(&out, &root)
 	return out.Bytes(), err
+}
+
+// reviewOf returns the comment for the grants of one entry. A reason that applies only to some operations names them.
+func reviewOf(entry []grants.Grant) string {
+	var reasons []string
+	operations := make(map[string][]string)
+	for _, g := range entry {
+		for _, reason := range g.Review {
+			if operations[reason] == nil {
+				reasons = append(reasons, reason)
+			}
+			operations[reason] = append(operations[reason], g.Operation.String())
+		}
+	}
+
+	var lines []string
+	for _, reason := range reasons {
+		mark := "REVIEW"
+		if some := operations[reason]; len(some) < len(entry) {
+			mark += " " + strings.Join(some, ", ")
+		}
+		lines = append(lines, comment(mark+": "+reason))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // comment returns one line of a comment, whatever the text has.

@@ -47,3 +47,19 @@ func TestSuggestionKeepsTextAsText(t *testing.T) {
 		}
 	}
 }
+
+func TestSuggestionForOtherParsersAndReviewers(t *testing.T) {
+	read := acl.Binding{Type: acl.TypeGroup, Name: "=", Pattern: acl.Literal, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Allow}
+	settings := read
+	settings.Operation = acl.DescribeConfigs
+
+	data, err := EncodeSuggestion([]grants.Grant{{Binding: read, Review: []string{"Both."}}, {Binding: settings, Review: []string{"One.", "Both."}}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`group: "="`, "# REVIEW: Both.", "# REVIEW DescribeConfigs: One."} {
+		if !strings.Contains(string(data), want) {
+			t.Errorf("%q is not in:\n%s", want, data)
+		}
+	}
+}
