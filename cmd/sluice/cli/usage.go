@@ -79,11 +79,13 @@ func (e *env) topicClientsCommand() *cobra.Command {
 				if _, err := topicDetails(ctx, c, args); err != nil {
 					return err
 				}
-				l, err := clients.List(ctx, c.service(), uses.Query{Topic: args[0]})
+				l, err := clients.OfTopic(ctx, c.service(), args[0])
 				if err != nil {
 					return err
 				}
-				return showHistory(e, form, l, l.Coverage, e.usageListing(true), l.Rows)
+				table := e.usageListing(true)
+				table.columns = append(table.columns, column[clients.Line]{head: "GROUP", cell: clients.Line.Group})
+				return showHistory(e, form, l, l.Coverage, table, l.Rows)
 			})
 		},
 	}
@@ -93,21 +95,22 @@ func (e *env) topicClientsCommand() *cobra.Command {
 
 func (e *env) topicUnusedCommand() *cobra.Command {
 	var form string
-	var period time.Duration
+	var criteria clients.Criteria
 	cmd := &cobra.Command{
 		Use:   "unused",
 		Short: "List the topics whose records no client has written or read",
-		Long: `A topic is "unused" only if every broker has recorded the whole period, and otherwise "unknown".
--o name prints only the unused ones.`,
+		Long: `A topic is "unused" only if every broker has recorded the whole period, and it has no subscriber and no unfinished jobs.
+Otherwise it is "unknown". -o name prints only the unused ones.`,
 		Example: `  sluice topic unused
   sluice topic unused -o name
+  sluice topic unused --tolerate-gaps 5m
   sluice topic unused --for 7d -o json`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(*cobra.Command, []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
-				idle, err := clients.Unused(ctx, c.service(), period)
+				idle, err := clients.Unused(ctx, c.service(), criteria)
 				if err != nil {
 					return err
 				}
@@ -127,8 +130,9 @@ func (e *env) topicUnusedCommand() *cobra.Command {
 		},
 	}
 	outputFlag(cmd, &form, formTable)
-	cmd.Flags().DurationVar(&period, "for", clients.Month, "the period without a use, up to 35d")
+	cmd.Flags().DurationVar(&criteria.Period, "for", clients.Month, "the period without a use, up to 35d")
 	cmd.Flags().Lookup("for").DefValue = "32d"
+	cmd.Flags().DurationVar(&criteria.Tolerated, "tolerate-gaps", 0, "accept that up to this much of the period was not recorded, as after a crash")
 	return cmd
 }
 

@@ -93,7 +93,12 @@ func TestClientHistoryOfAnOpenClusterOnBinary(t *testing.T) {
 			t.Errorf("%s prints control characters: %q", line, r.Stdout+r.Stderr)
 		}
 	}
+	browse(t, s.Brokers[1].HTTP(), "/topics/idle")
+	if rows := site.JSON[historyListing](s, "topic clients idle").Rows; len(rows) > 0 {
+		t.Errorf("opening the topic's page has used it: %+v", rows)
+	}
 	for path, want := range map[string]string{
+		"/topics-unused?for=1h&gaps=1m": "unknown: the history", "/clients?open=on": "billing",
 		"/": "Open listeners", "/clients": "checkout", "/topics/orders/groups": "checkout", "/topics-unused": "unknown: the history",
 	} {
 		page := browse(t, s.Brokers[1].HTTP(), path)

@@ -30,6 +30,7 @@ type Coverage struct {
 	Truncated bool `json:"truncated"`
 
 	answered bool
+	brokers  []record
 }
 
 // Gap is a time that the history of one broker does not cover.
@@ -63,6 +64,8 @@ func coverageOf(responses []calls.Reply[uses.Report], now time.Time) Coverage {
 			c.Gaps = append(c.Gaps, Gap{Broker: r.Broker, Gap: g})
 		}
 
+		c.brokers = append(c.brokers, record{watchedMs: r.Value.WatchedMs, gaps: r.Value.Gaps})
+
 		if !c.answered || r.Value.WatchedMs < c.WatchedMs {
 			c.WatchedMs = r.Value.WatchedMs
 		}
@@ -93,7 +96,7 @@ func (c Coverage) Doubt(period time.Duration) string {
 // Notes returns the sentences that go with every answer: since when it knows, and what it lacks. Escape them for display.
 func (c Coverage) Notes() (notes []string) {
 	if c.answered {
-		since := "The history covers the last " + Age(c.WatchedMs) + " without a gap."
+		since := "The history covers the last " + Age(c.WatchedMs) + "."
 		at := slices.IndexFunc(c.Gaps, func(g Gap) bool { return !g.Harmless })
 		if at >= 0 && c.WatchedMs < uses.Retention.Milliseconds() {
 			since += " " + c.Gaps[at].sentence()
@@ -118,9 +121,9 @@ func (c Coverage) Notes() (notes []string) {
 
 func (g Gap) sentence() string {
 	if g.FromMs == 0 {
-		return fmt.Sprintf("The last gap is on broker %d: %s.", g.Broker, g.Cause)
+		return fmt.Sprintf("Earlier clients may be missing on broker %d: %s.", g.Broker, g.Cause)
 	}
-	return fmt.Sprintf("The last gap, of %s, is on broker %d: %s.", Age(g.ToMs-g.FromMs), g.Broker, g.Cause)
+	return fmt.Sprintf("Before that, broker %d may have missed clients for %s: %s.", g.Broker, atMost(g.ToMs-g.FromMs), g.Cause)
 }
 
 // Age rounds a duration down to its largest unit.

@@ -53,7 +53,7 @@ func sum(responses []calls.Reply[uses.Report], now time.Time) History {
 		topics = append(topics, r.Value.Topics...)
 	}
 
-	h := History{Rows: uses.Sum(slices.Concat(rows...)), Topics: sumTopics(topics), Coverage: coverageOf(responses, now)}
+	h := History{Rows: uses.Sum(withForwarded(slices.Concat(rows...))), Topics: sumTopics(topics), Coverage: coverageOf(responses, now)}
 	h.Policy = sumPolicies(responses)
 	h.GroupsHidden = slices.ContainsFunc(responses, func(r calls.Reply[uses.Report]) bool { return r.Value.GroupsHidden })
 	slices.SortFunc(h.Rows, uses.Busiest)
@@ -86,4 +86,40 @@ func sumTopics(all []uses.Topic) (sums []uses.Topic) {
 		last.KnownMs = min(last.KnownMs, t.KnownMs) // A broker may still know a predecessor of the same name.
 	}
 	return sums
+}
+
+// withForwarded gives an HTTP request that one broker has forwarded to another the software of its caller, which only the
+// first broker knows. It changes nothing if that user has had several programs on the host.
+func withForwarded(rows []uses.Row) []uses.Row {
+	forwardedAs := func(c uses.Client) uses.Client {
+		c.ClientID = ""
+		c.Software = ""
+		c.Version = ""
+		c.Cleartext = false
+		return c
+	}
+	isHTTP := func(row *uses.Row) bool { return row.Listener == uses.HTTPListener && !row.Merged }
+
+	callers, isAmbiguous := make(map[uses.Client]uses.Client), make(map[uses.Client]bool)
+	for i := range rows {
+		if row := &rows[i]; isHTTP(row) && row.ClientID == uses.HTTPClientID && row.Software != "" {
+			key := forwardedAs(row.Client)
+			other, seen := callers[key]
+			isAmbiguous[key] = isAmbiguous[key] || (seen && other != row.Client)
+			callers[key] = row.Client
+		}
+	}
+
+	for i := range rows {
+		row := &rows[i]
+		if !isHTTP(row) || row.Software != "" || row.Cleartext {
+			continue
+		}
+		key := forwardedAs(row.Client)
+		if caller, known := callers[key]; known && !isAmbiguous[key] {
+			caller.ClientID = row.ClientID
+			row.Client = caller
+		}
+	}
+	return rows
 }

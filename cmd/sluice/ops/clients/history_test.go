@@ -39,7 +39,7 @@ func TestUnusedNeedsCompleteEvidence(t *testing.T) {
 		}
 		c.change(&responses[1])
 
-		got := sum(responses, time.Now()).idle(Month).Topics
+		got := sum(responses, time.Now()).idle(Criteria{Period: Month}).Topics
 		if listed := len(got) == 1; listed != c.listed || (listed && got[0].Unused != c.unused) {
 			t.Errorf("%s: got %+v", name, got)
 		}
@@ -70,5 +70,52 @@ func BenchmarkListing(b *testing.B) {
 		if err := out.Encode(sum([]calls.Reply[uses.Report]{{Value: decoded}}, time.Now()).listing()); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+func TestGapsAreToleratedOnlyUpToTheirKnownLength(t *testing.T) {
+	const day = int64(24 * 3_600_000)
+	crash := uses.Gap{FromMs: day, ToMs: day + 14_000, BeforeMs: 40 * day}
+	again := uses.Gap{FromMs: 2 * day, ToMs: 2*day + 14_000, BeforeMs: day}
+	const tooShort = "unknown: the history is complete for only 1 d"
+	for name, c := range map[string]struct {
+		gaps      []uses.Gap
+		tolerated time.Duration
+		want      string
+	}{
+		"no flag":             {gaps: []uses.Gap{crash}, want: "unknown: no use was seen, but up to 14 s of the last 32 d were not recorded"},
+		"a gap on all":        {gaps: []uses.Gap{crash}, tolerated: 14 * time.Second, want: "unused"},
+		"two gaps":            {gaps: []uses.Gap{crash, again}, tolerated: 20 * time.Second, want: "unknown: no use was seen, but up to 28 s of the last 32 d were not recorded"},
+		"before the period":   {gaps: []uses.Gap{again, crash}, tolerated: 20 * time.Second, want: "unused"},
+		"a short history":     {gaps: []uses.Gap{again}, tolerated: time.Hour, want: tooShort},
+		"a lost disk":         {gaps: []uses.Gap{crash, {ToMs: 2 * day}}, tolerated: time.Hour, want: tooShort},
+		"a clock that jumped": {gaps: []uses.Gap{{FromMs: 2 * day, ToMs: day, BeforeMs: 40 * day}}, tolerated: time.Hour, want: tooShort},
+	} {
+		report := uses.Report{WatchedMs: day, Gaps: c.gaps, Topics: []uses.Topic{{Name: "t", KnownMs: 40 * day}}}
+		h := sum([]calls.Reply[uses.Report]{{Broker: 1, Value: report}, {Broker: 2, Value: report}}, time.Now())
+		if got := h.idle(Criteria{Period: Month, Tolerated: c.tolerated}).Topics[0].Verdict(); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOneBrowserIsOneClient(t *testing.T) {
+	forwarded := uses.Client{Principal: acl.NewPrincipal("User:a"), ClientID: uses.HTTPClientID, Listener: uses.HTTPListener}
+	browser := forwarded
+	browser.Software = "Mozilla"
+	browser.Cleartext = true
+	details, script := browser, browser
+	details.ClientID = uses.DetailsClientID
+	script.Software = "curl"
+
+	count := func(all ...uses.Client) int {
+		var rows []uses.Row
+		for _, c := range all {
+			rows = append(rows, uses.Row{Client: c})
+		}
+		return len(withConsoleDetails(sum([]calls.Reply[uses.Report]{{Value: uses.Report{Rows: rows}}}, time.Now()).Rows))
+	}
+	if one, two := count(forwarded, browser, details), count(forwarded, browser, script); one != 1 || two != 3 {
+		t.Errorf("one program has %d rows, and two have %d", one, two)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -36,16 +37,55 @@ type Line struct {
 	Unnamed      bool     `json:"unnamed,omitempty"`
 	Denied       bool     `json:"denied,omitempty"`
 	Records      bool     `json:"records,omitempty"`
-	FirstMs      int64    `json:"first_ms"`
-	LastMs       int64    `json:"last_ms"`
-	Bytes        int64    `json:"bytes"`
-	BytesPerSec  int64    `json:"bytes_per_sec"`
+	// ConsumerGroups has the groups of a topic's reader. Programs with the same user, client id and host are one client.
+	ConsumerGroups []string `json:"consumer_groups,omitempty"`
+	FirstMs        int64    `json:"first_ms"`
+	LastMs         int64    `json:"last_ms"`
+	Bytes          int64    `json:"bytes"`
+	BytesPerSec    int64    `json:"bytes_per_sec"`
 }
 
 // List is Read for display.
 func List(ctx context.Context, c *ops.Client, q uses.Query) (Listing, error) {
 	h, err := Read(ctx, c, q)
+	if q.View == uses.ByClient {
+		h.Rows = withConsoleDetails(h.Rows)
+	}
 	return h.listing(), err
+}
+
+// withConsoleDetails adds the requests that the console has sent for details to the row of their browser.
+func withConsoleDetails(rows []uses.Row) []uses.Row {
+	for i := range rows {
+		if rows[i].Listener == uses.HTTPListener && rows[i].ClientID == uses.DetailsClientID {
+			rows[i].ClientID = uses.HTTPClientID
+		}
+	}
+	return uses.Sum(rows)
+}
+
+// OfTopic lists the clients of a topic and its views, with the groups of its readers.
+func OfTopic(ctx context.Context, c *ops.Client, topic string) (Listing, error) {
+	h, err := Read(ctx, c, uses.Query{Topic: topic, Groups: true})
+	if ops.KindOf(err) == ops.Denied {
+		return Listing{}, fmt.Errorf("%w, and so is Alter on the topic", err)
+	}
+
+	groups := make(map[uses.Client][]string)
+	for _, row := range h.Rows {
+		if row.JoinsGroup() {
+			groups[row.Client] = append(groups[row.Client], lineOf(&row).name())
+		}
+	}
+	h.Rows = slices.DeleteFunc(h.Rows, func(row uses.Row) bool { return row.JoinsGroup() })
+
+	l := h.listing()
+	for i, row := range h.Rows {
+		if row.ReadsTopic() {
+			l.Rows[i].ConsumerGroups = slices.Sorted(slices.Values(groups[row.Client]))
+		}
+	}
+	return l, err
 }
 
 func (h History) listing() Listing {
@@ -73,7 +113,7 @@ func lineOf(r *uses.Row) Line {
 	return l
 }
 
-// several stands for a text that the memory limit has cost.
+// several stands for a text, or its end, that the memory limit has cost.
 const several = "(several)"
 
 // User is the principal.
@@ -82,7 +122,7 @@ func (l Line) User() string { return cmp.Or(l.Principal, several) }
 // Client is the client id.
 func (l Line) Client() string {
 	if l.Merged {
-		return several
+		return l.ClientID + several
 	}
 	return l.ClientID
 }
@@ -115,16 +155,21 @@ func (l Line) Action() string {
 }
 
 // Target is the resource with its type.
-func (l Line) Target() string {
+func (l Line) Target() string { return l.ResourceType + ":" + l.name() }
+
+func (l Line) name() string {
 	if l.Unnamed {
-		return l.ResourceType + ":" + several
+		return l.Resource + several
 	}
-	return l.ResourceType + ":" + l.Resource
+	return l.Resource
 }
+
+// Group names some of the ConsumerGroups.
+func (l Line) Group() string { return wording.SomeOf(l.ConsumerGroups) }
 
 // Texts returns what a search looks at.
 func (l Line) Texts() []string {
-	return []string{l.Principal, l.ClientID, l.Library(), l.Host, l.Listener, l.Open(), l.Action(), l.Target()}
+	return []string{l.Principal, l.ClientID, l.Library(), l.Host, l.Listener, l.Open(), l.Action(), l.Target(), l.Group()}
 }
 
 // Summary names the most recent clients of some topics in one sentence, or is empty. The rows must be of uses.ByRecords.

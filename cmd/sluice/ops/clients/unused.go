@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
@@ -11,6 +12,14 @@ import (
 
 // Month is the default period of Unused. It includes the last run of a monthly job that is a little late.
 const Month = 32 * 24 * time.Hour
+
+// Criteria say when a topic is unused.
+type Criteria struct {
+	// Period is the time without a use.
+	Period time.Duration
+	// Tolerated is the total length of the gaps in the period that are taken to hide no use.
+	Tolerated time.Duration
+}
 
 // IdleTopics are the topics for which the history has no use in some period.
 type IdleTopics struct {
@@ -29,22 +38,32 @@ type IdleTopic struct {
 }
 
 // Unused returns the topics without a use in the last period. It omits internal topics.
-func Unused(ctx context.Context, c *ops.Client, period time.Duration) (IdleTopics, error) {
-	if period <= 0 || period > uses.Retention {
+func Unused(ctx context.Context, c *ops.Client, criteria Criteria) (IdleTopics, error) {
+	if criteria.Period <= 0 || criteria.Period > uses.Retention {
 		return IdleTopics{}, ops.Errorf(ops.Invalid, "the period must be positive and at most 35 days, for which brokers keep the history")
 	}
+	if criteria.Tolerated < 0 {
+		return IdleTopics{}, ops.Errorf(ops.Invalid, "the tolerated gaps must not be negative")
+	}
+
 	h, err := Read(ctx, c, uses.Query{View: uses.ByTopic})
-	return h.idle(period), err
+	result := h.idle(criteria)
+	if err == nil && slices.ContainsFunc(result.Topics, func(t IdleTopic) bool { return t.Unused }) {
+		result.addWaiting(ctx, c)
+	}
+	return result, err
 }
 
-func (h History) idle(period time.Duration) IdleTopics {
+func (h History) idle(criteria Criteria) IdleTopics {
+	period := criteria.Period
+	lacking := h.Coverage.doubtBeyond(period, criteria.Tolerated)
 	result := IdleTopics{Coverage: h.Coverage, Topics: []IdleTopic{}}
 	for _, t := range h.Topics {
 		if used := t.LastMs != 0 && t.IdleMs < period.Milliseconds(); used || t.Name == meta.SchemasTopic {
 			continue
 		}
 
-		doubt := h.Coverage.Doubt(period)
+		doubt := lacking
 		switch {
 		case doubt != "":
 		case t.KnownMs < period.Milliseconds():

@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/clients"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -17,10 +18,20 @@ func clientList(r *request) (*page, error) {
 		return p, ops.Errorf(ops.Denied, "%s lacks the Describe permission on the cluster", r.user.Principal)
 	}
 	p.Toolbar = r.searchBox("Filter by client ID, principal, address, software or resource",
-		field{Name: "routine", Label: "Show routine events", Type: checkbox}, field{Name: "open", Label: "Recent clients without a login or TLS", Type: checkbox})
+		field{Name: "routine", Label: "Show routine events", Type: checkbox}, field{Name: "open", Label: "Only clients without a login or TLS", Type: checkbox})
 	report := r.activity(activity.Query{Connections: true})
+	ctx, cancel := ops.Optional(r.ctx)
+	defer cancel()
+	byClient := uses.Query{View: uses.ByClient}
+	recent, recentErr := clients.List(ctx, r.client, byClient)
+
+	encrypted := make(map[string]bool) // by listener; one that the history lacks may be open
+	for _, row := range recent.Rows {
+		encrypted[row.Listener] = !row.Cleartext && row.Listener != uses.HTTPListener
+	}
 	all := slices.DeleteFunc(report.Connections, func(c activity.Connection) bool {
-		return !r.matches(c.ClientID, c.Principal, c.Address, c.Software)
+		isSecured := c.Principal != uses.AnonymousPrincipal && encrypted[c.Listener]
+		return !r.matches(c.ClientID, c.Principal, c.Address, c.Software, c.Listener) || (r.has("open") && isSecured)
 	})
 	slices.SortFunc(all, func(a, b activity.Connection) int {
 		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Address, b.Address))
@@ -32,7 +43,7 @@ func clientList(r *request) (*page, error) {
 			text(c.LastAPI), number(count(c.Requests)), number(duration(c.ThrottledMs)))
 	}
 	p.warnIfPartial(report)
-	return p.add(decisionBlocks(r)...).add(historyBlocks(r, uses.Query{View: uses.ByClient})...).add(t), nil
+	return p.add(decisionBlocks(r)...).add(listingBlocks(r, byClient, recent, recentErr)...).add(t), nil
 }
 
 func decisionBlocks(r *request) (blocks []block) {

@@ -12,7 +12,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
-	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/coverage"
 )
@@ -63,9 +62,7 @@ func topicGroups(r *request) (*page, error) {
 		p.add(notice{warn, "Groups may be missing.", errorText(err)})
 	}
 	p.addGroupTable(r, readers[d.Name])
-	if r.mayDescribe(acl.Cluster()) {
-		p.add(historyBlocks(r, uses.Query{Topic: d.Name})...)
-	}
+	p.add(historyBlocks(r, uses.Query{Topic: d.Name})...)
 	if viewsErr != nil {
 		p.add(notice{warn, "Views may be missing.", errorText(viewsErr)})
 	}

@@ -100,7 +100,7 @@ func topicRecords(r *request) (*page, error) {
 	if err != nil {
 		return p, err
 	}
-	found, err := browse.Read(r.ctx, r.client, q)
+	found, err := r.readPage(q)
 	if err != nil {
 		return p, err
 	}

@@ -5,24 +5,51 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/browse"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/clients"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
+	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
-// historyBlocks lists the client history, filtered by the search box.
+// historyBlocks lists the clients of the topic that a query names.
 func historyBlocks(r *request, q uses.Query) []block {
 	ctx, cancel := ops.Optional(r.ctx)
 	defer cancel()
-	l, err := clients.List(ctx, r.client, q)
+	l, err := clients.OfTopic(ctx, r.client, q.Topic)
+	if ops.KindOf(err) == ops.Denied {
+		return nil
+	}
+	return listingBlocks(r, q, l, err)
+}
+
+// readPage reads the records of a topic's page. Those that appear without a search are a detail of the page, so that opening
+// it does not make the topic used.
+func (r *request) readPage(q browse.Query) (*browse.Page, error) {
+	if r.http.URL.RawQuery != "" {
+		return browse.Read(r.ctx, r.client, q)
+	}
+
+	details, err := r.client.With(kgo.ClientID(uses.DetailsClientID))
+	if err != nil {
+		return nil, err
+	}
+	defer details.Close()
+	return browse.Read(r.ctx, details, q)
+}
+
+// listingBlocks shows the result of a query for the client history, filtered by the search box.
+func listingBlocks(r *request, q uses.Query, l clients.Listing, err error) []block {
 	if err != nil {
 		return []block{notice{warn, "The recent clients are unknown.", errorText(err)}}
 	}
 
 	heads := []string{"Client ID", "Principal", "Host", "Listener", "Last request", "Rate", "Bytes"}
 	if q.Topic != "" {
-		heads = slices.Insert(heads, 4, "Operation")
+		heads = slices.Insert(heads, 4, "Operation", "Group")
 	}
 	t := newTable("Recent clients", heads...)
 	t.Empty = r.nothing("No recent client is known", "")
@@ -33,7 +60,7 @@ func historyBlocks(r *request, q uses.Query) []block {
 			text(row.Listener).noting(row.Open()), text(timestamp(row.LastMs)), number(byteRate(float64(row.BytesPerSec))), number(size(row.Bytes)),
 		}
 		if q.Topic != "" {
-			cells = slices.Insert(cells, 4, text(row.Action()).noting(row.Resource))
+			cells = slices.Insert(cells, 4, text(row.Action()).noting(row.Resource), long(cmp.Or(row.Group(), absent)))
 		}
 		t.add(cells...)
 	}
@@ -41,7 +68,7 @@ func historyBlocks(r *request, q uses.Query) []block {
 }
 
 func openListeners(all []cluster.OpenListener) []block {
-	t := newTable("Open listeners", "Listener", "Needs", "Latest clients")
+	t := newTable("Open listeners", "Listener", "Accepts clients with", "Latest clients")
 	t.Actions = []link{to("All their clients", "/clients?open=on")}
 	for _, l := range all {
 		t.add(long(l.Name).noting(l.Place()), text(l.Lacks()), long(l.Latest()))
@@ -57,12 +84,33 @@ func coverageNotice(c clients.Coverage) notice {
 	return n
 }
 
-func unusedTopics(r *request) (*page, error) {
-	p := &page{
-		Title: "Unused topics", Subtitle: "No client is known to have written or read their records in the last 32 days.",
-		Crumbs: []link{to("Topics", "/topics")}, Toolbar: r.searchBox("Filter topics"),
+// unusedCriteria reads the toolbar of unusedTopics.
+func unusedCriteria(r *request) (c clients.Criteria, err error) {
+	if c.Period, err = units.ParseDuration(cmp.Or(r.get("for"), "32d")); err != nil {
+		return c, invalid("the period is invalid: %v", err)
 	}
-	idle, err := clients.Unused(r.ctx, r.client, clients.Month)
+	if c.Tolerated, err = units.ParseDuration(cmp.Or(r.get("gaps"), "0")); err != nil {
+		return c, invalid("the tolerated gaps are invalid: %v", err)
+	}
+	return c, nil
+}
+
+func unusedTopics(r *request) (*page, error) {
+	period := field{Name: "for", Label: "Period", Unlabelled: true, Choices: []choice{
+		{"", "For 32 days"}, {"14d", "For 14 days"}, {"7d", "For 7 days"}, {"1d", "For 1 day"}, {"1h", "For 1 hour"},
+	}}
+	gaps := field{Name: "gaps", Label: "Tolerated gaps", Unlabelled: true, Choices: []choice{
+		{"", "Tolerate no gaps"}, {"1m", "Tolerate gaps of 1 min"}, {"10m", "Tolerate gaps of 10 min"}, {"1h", "Tolerate gaps of 1 h"},
+	}}
+	p := &page{
+		Title: "Unused topics", Subtitle: "No client is known to have written or read their records in the period.",
+		Crumbs: []link{to("Topics", "/topics")}, Toolbar: r.searchBox("Filter topics", period, gaps),
+	}
+	criteria, err := unusedCriteria(r)
+	if err != nil {
+		return p, err
+	}
+	idle, err := clients.Unused(r.ctx, r.client, criteria)
 	if err != nil {
 		return p, err
 	}
@@ -70,7 +118,6 @@ func unusedTopics(r *request) (*page, error) {
 	t := newTable("", "Name", "Last use", "State")
 	t.Empty = r.nothing("No topic is known to be unused", "")
 	for _, topic := range paginate(r, t, slices.DeleteFunc(idle.Topics, func(t clients.IdleTopic) bool { return !r.matches(t.Name) })) {
-		// The tab of records would read them, which is a use.
 		t.add(linked(topic.Name, topicURL(topic.Name)+"/groups"), text(timestamp(cmp.Or(topic.LastMs, -1))), long(topic.Verdict()))
 	}
 	return p.add(coverageNotice(idle.Coverage), t), nil
