@@ -126,7 +126,7 @@ func (p *partition) sendLetters(n int) error {
 	}
 	topic, err := p.letterTopic(settings.DeadLetterTopic)
 	if err != nil {
-		return err
+		return unfitTopicError{err}
 	}
 	terms := p.copyTerms(image)
 	letters, err := p.reader.Letters(p.window.Dead(n), source.Envelope{

@@ -47,7 +47,7 @@ func (p *partition) undated() int {
 func (p *partition) halted(undated int) bool {
 	w := p.window.Stats()
 	waiting := undated + w.Parked
-	if p.letters.kept {
+	if p.letters.kept || p.letters.failure.needsOperator(p.s.now().Steady) {
 		waiting = undated + w.Dead
 	}
 	if undated > 0 {

@@ -42,6 +42,18 @@ type letterFailure struct {
 	since int64 // monotonic
 }
 
+// unfitTopicError is a dead-letter topic that is missing, or whose settings reject dead letters.
+type unfitTopicError struct{ error }
+
+func (e unfitTopicError) Unwrap() error { return e.error }
+
+// needsOperator reports whether retries will fail until a setting or an ACL changes.
+func (f *letterFailure) needsOperator(now int64) bool {
+	_, unfit := errors.AsType[unfitTopicError](f.err)
+	denied := errors.Is(f.err, errAuthorDenied) || errors.Is(f.err, errCopyDenied)
+	return (unfit || denied) && now-f.since >= stuckAfterMs
+}
+
 func (f *letterFailure) record(err error, now int64) {
 	if f.err == nil {
 		f.since = now

@@ -168,6 +168,9 @@ func (o *workFlags) failedJobs(done worker.Summary) error {
 		return nil
 	case o.DeadLetters == "":
 		return fmt.Errorf("%s failed permanently, and group %s has no dead-letter topic", count(n, "job"), shellArg(o.Group))
+	case !done.Emptied: // A job is unfinished until the broker has written its dead letter.
+		return fmt.Errorf("%s failed permanently; to see the dead letters that are written so far: sluice redrive %s --list",
+			count(n, "job"), shellArg(o.DeadLetters))
 	case n == 1:
 		return fmt.Errorf("1 job became a dead letter; to run it again: sluice redrive %s", shellArg(o.DeadLetters))
 	default:
