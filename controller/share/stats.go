@@ -22,6 +22,8 @@ type PartitionStats struct {
 	// Saturated means that a memory limit keeps the broker from reading further records.
 	Saturated bool
 
+	// CountedFor is the time since the counters started.
+	CountedFor          time.Duration
 	Redeliveries        int64
 	DeadLetters         int64
 	UncopiedDeadLetters int64
@@ -50,6 +52,7 @@ func (p *partition) stats() PartitionStats {
 		InFlight: int64(w.Acquired), PendingDeadLetters: int64(w.Dead), Saturated: p.saturated(),
 		Redeliveries: w.Redelivered, DeadLetters: p.letters.written, UncopiedDeadLetters: p.letters.uncopied,
 		MalformedDelays: p.reader.MalformedDelays, Expired: p.expiry.total,
+		CountedFor: units.Duration(p.s.now().Steady-p.openedAt, time.Millisecond),
 	}
 	if stats.Backlog > 0 {
 		if at := p.reader.TimestampAt(max(p.window.Start(), p.log.LogStart())); at >= 0 {

@@ -26,6 +26,9 @@ const (
 	MaxSilent = 100
 	// Unknown marks a slot without a sample.
 	Unknown = -1
+	// Jump in a series of Consumed marks a slot in which a group's offsets went back, or its partitions changed.
+	// Offsets that stand still have no sample.
+	Jump = 0
 )
 
 // Slot is a number of intervals since 1970.
@@ -164,6 +167,8 @@ type QueuePartition struct {
 	Redeliveries int64  `json:"redeliveries"`
 	DeadLetters  int64  `json:"dead_letters"`
 	OldestMs     int64  `json:"oldest_ms"`
+	// CountedMs is the time that Redeliveries and DeadLetters cover. It is 0 below feature level 14.
+	CountedMs int64 `json:"counted_ms,omitempty"`
 }
 
 // InFlightRecord is a record that a member of a share group has acquired and not yet acknowledged.
@@ -278,6 +283,13 @@ func (r *Report) GroupLag(group string) []float32 {
 // GroupConsumed returns the rate of a group over all of its topics. In a slot without a sample it has not advanced.
 func (r *Report) GroupConsumed(group string) []float32 {
 	return r.sum(func(k Key) bool { return k.Metric == Consumed && k.Group == group })
+}
+
+// Jumped reports whether a group's lag has changed in a slot for another reason than traffic, such as a reset of its offsets.
+func (r *Report) Jumped(group string, slot int) bool {
+	return slices.ContainsFunc(r.Series, func(s Series) bool {
+		return s.Metric == Consumed && s.Group == group && slot < len(s.Values) && s.Values[slot] == Jump
+	})
 }
 
 // Produced returns the records per second of some topics. In a slot without a sample they had no traffic.

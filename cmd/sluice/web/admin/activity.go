@@ -67,10 +67,7 @@ func (c *collector) activity(q activity.Query) activity.Report {
 	if len(q.Groups) > 0 && c.Broker.Shares != nil {
 		for _, p := range c.Broker.Shares.Stats() {
 			if slices.Contains(q.Groups, p.Group) {
-				r.Queues = append(r.Queues, activity.QueuePartition{
-					Group: p.Group, Topic: p.Topic, Partition: p.Partition, InFlight: p.InFlight, Redeliveries: p.Redeliveries,
-					DeadLetters: p.DeadLetters, OldestMs: p.OldestAge.Milliseconds(),
-				})
+				r.Queues = append(r.Queues, c.queuePartition(&p))
 			}
 		}
 		for _, record := range c.Broker.Shares.InFlight(q.Groups[0], q.InFlightTopics, activity.MaxInFlight) {

@@ -108,21 +108,29 @@ func (c *collector) lags(ctx context.Context, slot activity.Slot) map[activity.K
 	samples, scan := map[activity.Key]float32{}, timestamps.begin()
 	defer timestamps.end(scan)
 	scan.looks = 0 // Time lags are not needed.
-	c.sampler.commits.sample(slot, all, samples)
+	unsubscribed := addUnsubscribed(c.Broker.Controller.Image(), all)
 	elsewhere, _ := c.locate(scan, all)
 	var lagging []laggingOffset
-	c.sampler.offsets = 0
+	c.sampler.offsets = -unsubscribed
 	for _, g := range all {
 		c.sampler.offsets += len(g.Offsets)
-		for _, o := range g.Offsets {
+		for i := range g.Offsets {
+			o := &g.Offsets[i]
 			key := activity.Key{Metric: activity.Lag, Topic: o.Topic, Group: g.Group}
-			at, known := c.unreadAt(scan, elsewhere, &o)
+			at, known := c.unreadAt(scan, elsewhere, o)
 			if !known || at.End > o.Offset { // A leader that responds late does not end a stall.
 				stalled := laggingOffset{g.Group, o.Topic, o.Partition, int64(o.Offset)}
 				if o.Committed == never {
 					stalled.offset = -1
 				}
 				lagging = append(lagging, stalled)
+			}
+
+			if o.Committed == never { // The lag counts from the log start, as in group describe.
+				o.Offset = at.End
+				if at.Start != nil {
+					o.Offset = *at.Start
+				}
 			}
 			if !known {
 				samples[key] = activity.Unknown
@@ -131,6 +139,7 @@ func (c *collector) lags(ctx context.Context, slot activity.Slot) map[activity.K
 			}
 		}
 	}
+	c.sampler.commits.sample(slot, all, samples)
 	c.sampler.stalls.sample(slot, lagging)
 	if c.Broker.Shares != nil {
 		for _, p := range c.Broker.Shares.Stats() {

@@ -4,8 +4,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/finished"
 	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 var bySharePartition = []string{"group", "topic", "partition"}
@@ -33,6 +36,17 @@ func (c *collector) collectShares(s *sink) {
 		s.set("sluice_share_expired_records_total", float64(p.Expired), labels...)
 		s.flag("sluice_share_saturated", p.Saturated, labels...)
 	}
+}
+
+func (c *collector) queuePartition(p *share.PartitionStats) activity.QueuePartition {
+	q := activity.QueuePartition{
+		Group: p.Group, Topic: p.Topic, Partition: p.Partition, InFlight: p.InFlight, Redeliveries: p.Redeliveries,
+		DeadLetters: p.DeadLetters, OldestMs: p.OldestAge.Milliseconds(),
+	}
+	if c.Broker.Controller.Image().FeatureLevel() >= feature.Level14 {
+		q.CountedMs = max(p.CountedFor.Milliseconds(), 1)
+	}
+	return q
 }
 
 // collectRedrive counts the pending dead letters, if the group stores the progress of redrive.

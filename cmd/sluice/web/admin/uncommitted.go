@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -86,4 +88,29 @@ func (ends firstEnds) add(g *group.GroupStats, t *meta.Topic, before firstEnds) 
 		}
 		ends[key], g.Offsets = end, append(g.Offsets, group.OffsetStats{Topic: t.Name, Partition: n, Offset: end, Committed: never})
 	}
+}
+
+// addUnsubscribed appends the partitions without a commit of the topics in which a group has offsets, but no subscription.
+// They are part of its lag, although none of their records is due. It returns their number.
+func addUnsubscribed(img *meta.Image, groups []group.GroupStats) int {
+	added := firstEnds{}
+	committed := map[string]int{}
+	for i := range groups {
+		g := &groups[i]
+		clear(committed)
+		for _, o := range g.Offsets {
+			committed[o.Topic]++
+		}
+
+		for _, name := range slices.Sorted(maps.Keys(committed)) {
+			t := img.Topic(name)
+			if t == nil || slices.Contains(g.Subscribed, name) {
+				continue
+			}
+			if missing := len(t.Partitions) - committed[name]; missing > 0 && len(added)+missing <= maxUncommitted {
+				added.add(g, t, nil)
+			}
+		}
+	}
+	return len(added)
 }
