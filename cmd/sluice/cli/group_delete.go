@@ -20,6 +20,7 @@ func (e *env) groupDeleteCommand() *cobra.Command {
 		Use:     "delete {GROUP... | --abandoned DURATION}",
 		Aliases: []string{"rm"},
 		Short:   "Delete groups and their committed offsets or share state",
+		Long:    `The command refuses the group of a queue that still has jobs. Use "sluice queue delete" for that.`,
 		Example: `  sluice group delete billing                # prompts for confirmation
   sluice group delete billing audit --yes
   sluice group delete billing --dry-run      # preview only

@@ -85,7 +85,7 @@ func (e *env) blockerText(w io.Writer, rows []groups.Lag) {
 	}
 }
 
-func (e *env) progressText(w io.Writer, p *groups.Progress) {
+func (e *env) progressText(w io.Writer, group string, p *groups.Progress) {
 	if p == nil {
 		return
 	}
@@ -102,8 +102,8 @@ func (e *env) progressText(w io.Writer, p *groups.Progress) {
 	for _, m := range p.Silent {
 		writeTo(w, "silent: %s\n", groups.Silence(m))
 	}
-	if len(p.Silent) > 0 && !strings.Contains(p.Text, groups.RemoveSilent) {
-		writeTo(w, "  to do: to end the wait, run %s\n", groups.RemoveSilent)
+	if remove := groups.RemoveSilent(group); len(p.Silent) > 0 && !strings.Contains(p.Text, remove) {
+		writeTo(w, "  to do: to end the wait, run %s\n", remove)
 	}
 	if p.Kind != "" {
 		writeTo(w, "cause: %s %s\n", p.Title(), p.Text)
@@ -161,7 +161,7 @@ func (e *env) groupPageText(w io.Writer, wide bool, pages []groups.Detail) {
 				fmt.Fprintln(w)
 			}
 		}
-		e.progressText(w, p.Progress)
+		e.progressText(w, p.Name, p.Progress)
 		for _, problem := range p.Problems {
 			writeTo(w, "problem: %s\n  to do: %s\n", problem.Text, problem.Remedy)
 		}

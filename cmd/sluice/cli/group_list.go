@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -56,7 +57,12 @@ func (e *env) groupListCommand() *cobra.Command {
 				if form == formWide { // A diagnosis reads records, and doubles the round trips.
 					causes = groups.Causes(ctx, c.service(), rows, e.now())
 				}
-				return cmp.Or(show(e, form, groupListing(), groupRows(rows, causes)), err)
+				listed := groupRows(rows, causes)
+				if form == formWide && slices.ContainsFunc(listed, func(g groupRow) bool { return g.cause == unexplained }) {
+					e.say("note: %q marks a group that is not among the ten with the most lag, or whose brokers did not respond in time; "+
+						"see sluice group describe", unexplained)
+				}
+				return cmp.Or(show(e, form, groupListing(), listed), err)
 			})
 		},
 	}
@@ -84,6 +90,9 @@ func wantedState(states []string, state string) bool {
 	return len(states) == 0
 }
 
+// unexplained is the cause of a group that may lag, but was not diagnosed.
+const unexplained = "?"
+
 // groupRow is a group with the cause of its lag.
 type groupRow struct {
 	groups.Group
@@ -96,7 +105,7 @@ func groupRows(all []groups.Group, causes map[string]groups.Cause) (rows []group
 		if cause, explained := causes[g.Name]; explained {
 			row.cause = cause.Label()
 		} else if g.MayLag() {
-			row.cause = "?"
+			row.cause = unexplained
 		}
 		rows = append(rows, row)
 	}

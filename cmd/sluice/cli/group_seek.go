@@ -114,6 +114,7 @@ func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, seek groups
 		e.warn("%s", warning)
 	}
 	if o.dryRun {
+		e.say("%s", plan.Effect())
 		e.say("nothing was changed (--dry-run)")
 	} else {
 		e.say("reset offsets of group %s on %s", seek.Group, count(int64(len(plan.Moves)), "partition"))

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -39,6 +38,7 @@ func (e *env) queueListCommand() *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List the share groups with their backlog and pending dead letters",
+		Long:    `The backlog counts offsets, so it can include transaction markers, such as one after each redrive.`,
 		Example: `  sluice queue list
   sluice queue list -o name
   sluice queue list -o json | jq '.[] | select(.pending_dead_letters > 0)'`,
@@ -159,13 +159,10 @@ letters or other readers, unless you pass --force. It keeps a dead-letter topic 
 				if err != nil {
 					return err
 				}
-				if loss.Incomplete != nil && !force {
-					return failf(exitUnreachable, "other groups may use the queue's topics: %v; try again, or add --force", loss.Incomplete)
-				} else if loss.Incomplete != nil {
-					e.warn("other groups may use the queue's topics, and its dead-letter topic is deleted only if all can be listed: %v",
-						loss.Incomplete)
+				if warning := loss.Warning(); warning != "" {
+					e.warn("%s", warning)
 				}
-				if ok, err := e.confirm("delete queue", []string{queueLossText(loss)}, yes, dryRun); !ok {
+				if ok, err := e.confirm("delete queue", []string{loss.Name + ": " + loss.Summary()}, yes, dryRun); !ok {
 					return err
 				}
 				advise := e.undoAdvice(c, loss.Tiered, objects.DeletedTopic)
@@ -181,19 +178,4 @@ letters or other readers, unless you pass --force. It keeps a dead-letter topic 
 	cmd.Flags().BoolVar(&force, "force", false, "also delete unfinished records and pending dead letters")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
 	return cmd
-}
-
-func queueLossText(l queues.Loss) string {
-	what := []string{"its share group and settings"}
-	for _, topic := range l.Topics {
-		what = append(what, "topic "+topic)
-	}
-	text := l.Name + ": " + strings.Join(what, ", ")
-	if len(l.Work) > 0 {
-		text += "; it has " + strings.Join(l.Work, ", ")
-	}
-	for _, topic := range l.Kept {
-		text += "; topic " + topic + " is kept"
-	}
-	return text
 }

@@ -6,8 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
-	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/queues"
 )
@@ -49,40 +47,31 @@ Jobs that became dead letters run again, and their letters stay pending.`,
 }
 
 func (e *env) queueReplay(ctx context.Context, c *client, name string, since offsets.Position, form string, yes, dryRun bool) error {
-	plan, err := queues.PlanReplay(ctx, c.service(), name, since)
-	if err == nil && !dryRun {
-		err = groups.RequireEmpty(c.service(), plan.Group, "replay")
-	}
+	plan, err := queues.PlanReplay(ctx, c.service(), name, since, dryRun)
 	if err != nil {
 		return err
-	} else if len(plan.Moves) == 0 {
-		return failf(exitNotFound, "queue %s has kept no job since then; its topic's retention.acked.delay.ms sets how long jobs are kept", name)
 	}
-	if len(plan.Trimmed) > 0 {
-		e.warn("the replay may miss jobs: the oldest kept job of %s is newer than --since, and those before it are deleted "+
-			"(after retention.acked.delay.ms, or earlier by a low disk, a limit or a trim)", wording.SomeOf(plan.Trimmed))
+	if warning := plan.Warning(); warning != "" {
+		e.warn("%s", warning)
 	}
-	earlier := "up to " + count(plan.Earlier, "finished job") + " from before --since, because the replay begins at an older unfinished job"
-	if plan.Earlier > 0 && dryRun {
-		e.warn("the replay would repeat %s", earlier)
-	} else if plan.Earlier > 0 {
+
+	earlier := plan.Earlier()
+	if dryRun {
+		if earlier != "" {
+			e.warn("the replay would repeat %s", earlier)
+		}
+		e.say("queue %s would replay %s", name, plan.Jobs())
+		return show(e, form, seekListing(), plan.Moves)
+	}
+
+	if earlier != "" {
 		if ok, err := e.confirm("repeat", []string{earlier}, yes, false); !ok {
 			return err
 		}
 	}
-	if !dryRun {
-		if err := e.timed(func(ctx context.Context) error { return plan.Apply(ctx, c.service()) }); err != nil {
-			return err
-		}
+	if err := e.timed(func(ctx context.Context) error { return plan.Apply(ctx, c.service()) }); err != nil {
+		return err
 	}
-	var jobs int64 // An upper bound: transaction markers and aborted records take offsets too.
-	for _, m := range plan.Moves {
-		jobs += m.End - m.To
-	}
-	if dryRun {
-		e.say("queue %s would replay up to %s", name, count(jobs, "job"))
-	} else {
-		e.say("queue %s will replay up to %s; start its workers", name, count(jobs, "job"))
-	}
+	e.say("queue %s will replay %s; start its workers", name, plan.Jobs())
 	return show(e, form, seekListing(), plan.Moves)
 }

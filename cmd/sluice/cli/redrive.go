@@ -92,6 +92,7 @@ func (o *redriveFlags) check(given func(flag string) bool) error {
 }
 
 func (e *env) runRedrive(ctx context.Context, c *client, o redriveFlags) error {
+	queue := o.Topic
 	err := e.timed(func(ctx context.Context) (err error) {
 		if o.Topic, err = queues.LetterTopic(ctx, c.service(), o.Topic); err != nil {
 			return err
@@ -99,6 +100,9 @@ func (e *env) runRedrive(ctx context.Context, c *client, o redriveFlags) error {
 		o.Selection, err = o.choice.Selection(ctx, c.service(), o.Topic)
 		return err
 	})
+	if queue == o.Topic {
+		queue = ""
+	}
 	switch {
 	case err != nil:
 		return err
@@ -107,14 +111,14 @@ func (e *env) runRedrive(ctx context.Context, c *client, o redriveFlags) error {
 	case o.list:
 		return e.listLetters(ctx, c, o.Options, o.form)
 	case o.Discard:
-		return e.discardLetters(ctx, c, o.Options, o.yes)
+		return e.discardLetters(ctx, c, o.Options, queue, o.yes)
 	}
-	return e.redrive(ctx, c, o.Options, o.skip)
+	return e.redrive(ctx, c, o.Options, queue, o.skip)
 }
 
 const copyRemedy = "send such copies to an existing topic with --to TOPIC, or drop them with --discard; --offset and --filter choose them"
 
-func (e *env) redrive(ctx context.Context, c *client, o redrive.Options, skip bool) error {
+func (e *env) redrive(ctx context.Context, c *client, o redrive.Options, queue string, skip bool) error {
 	line := e.startProgress("redriving", "record", false)
 	o.OnBatch = func(records int) { line.done.Add(int64(records)) }
 	if skip {
@@ -128,6 +132,9 @@ func (e *env) redrive(ctx context.Context, c *client, o redrive.Options, skip bo
 		} else {
 			e.say("sent %s to %s", records, topic)
 		}
+	}
+	if warning := result.GroupsWarning(queue); warning != "" {
+		e.warn("%s", warning)
 	}
 	if result.Repeated > 0 {
 		e.say("ignored %s", count(result.Repeated, "duplicate dead letter"))

@@ -99,7 +99,7 @@ func originalOf(l redrive.Letter, letterTopic string) *kgo.Record {
 }
 
 // discardLetters discards only what it has counted for the confirmation.
-func (e *env) discardLetters(ctx context.Context, c *client, o redrive.Options, yes bool) error {
+func (e *env) discardLetters(ctx context.Context, c *client, o redrive.Options, queue string, yes bool) error {
 	preview := o
 	preview.DryRun = true
 	planned, err := queues.Redrive(ctx, c.service(), preview)
@@ -110,11 +110,13 @@ func (e *env) discardLetters(ctx context.Context, c *client, o redrive.Options, 
 		e.sayNoLetters(o)
 		return nil
 	}
+	if warning := planned.GroupsWarning(queue); warning != "" {
+		e.warn("%s", warning)
+	}
 	if ok, err := e.confirm("discard", []string{count(planned.Discarded, "dead letter") + " of " + o.Topic}, yes, o.DryRun); !ok {
 		return err
 	}
-	o.Ends, o.Limit = planned.Ends, planned.Discarded
-	result, err := queues.Redrive(ctx, c.service(), o)
+	result, err := queues.Redrive(ctx, c.service(), o.LimitedTo(&planned))
 	e.say("discarded %s", count(result.Discarded, "dead letter"))
 	return err
 }

@@ -43,6 +43,7 @@ func remedy(p ops.Problem, name string) string {
 		ops.UserExists:         `change the password with "sluice user password"`,
 		ops.LockTooLong:        "to raise the upper bound, run: sluice config set broker group.share.max.record.lock.duration.ms=" + name,
 		ops.QueueInUse:         "to delete it anyway, add --force",
+		ops.GroupOfQueue:       "see sluice queue delete and sluice queue replay",
 		ops.GroupHasMembers:    "a crashed member stays until its session timeout, unless you run: sluice group remove-members --silent " + shellArg(name),
 	}[p]
 }

@@ -17,6 +17,7 @@ const (
 	LockTooLong
 	QueueInUse
 	GroupHasMembers
+	GroupOfQueue
 )
 
 // Style adapts error messages to a front end. The zero value gives messages that name no command or flag.

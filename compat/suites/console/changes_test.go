@@ -21,10 +21,10 @@ func TestConfirmationAppliesWhatWasShownInBubble(t *testing.T) {
 		s.post("/topics/t/produce", "value=late").want(200)
 		s.post("/topics/t/purge", "typed=t").want(200, "deletes 2 records")
 		purge.submit("typed=x").want(400, "Type t to confirm").submit("typed=t").want(200, "Deleted 1 record", "late").lacks("early")
-		seek.submit().want(200, "Lag 1 record Time")
+		seek.submit().want(200, "Lag 1 offset Time")
 
-		s.post("/groups/seek?name=copy", "to=group", "group=..").submit().want(200, "Lag 1 record Time")
-		s.post("/groups/seek?name=copy", "to=shift", "shift=1").want(200, "skip 1").submit().want(200, "Lag 0 records")
+		s.post("/groups/seek?name=copy", "to=group", "group=..").submit().want(200, "Lag 1 offset Time")
+		s.post("/groups/seek?name=copy", "to=shift", "shift=1").want(200, "skip up to 1 record").submit().want(200, "Lag 0 offsets")
 		s.post("/groups/seek?name=slow", "to=start", "topic=t").submit().want(200)
 		s.get("/groups?sort=lag&q=o").want(200, "Lag slow Empty")
 		s.get("/topics/t/groups").want(200, "copy Empty", "slow Empty")

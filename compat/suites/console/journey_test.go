@@ -152,14 +152,14 @@ func (j journey) seek() {
 	j.press("Reset offsets")
 	j.fill("to=offset", "offset=1")
 	j.press("Preview")
-	j.sees("read 5 records again and skip 0")
+	j.sees("read up to 5 records again and skip 0")
 	j.inspect("seek-preview")
 	j.press("Reset offsets")
 	committed, err := admin.FetchOffsets(j.ctx, markup)
 	if o, _ := committed.Lookup("orders", 2); err != nil || o.At != 1 {
 		j.t.Fatalf("committed %+v, %v", o, err)
 	}
-	j.sees("Lag 5 records", "Lag Records 5") // The chart arrives with a periodic refresh.
+	j.sees("Lag 5 offsets", "Lag Offsets 5") // The chart arrives with a periodic refresh.
 }
 
 func (j journey) redrive() {
@@ -214,10 +214,14 @@ func (j journey) chooseLetters() {
 	j.press("Discard") // the first row, at offset 51
 	j.sees("This discards 1 dead letter of dlq.jobs")
 	j.press("Discard dead letters")
-	j.sees("Discarded 1 dead letter", "Pending dead letters 59", "51 Finished", "52 Pending")
+	j.sees("Discarded 1 dead letter", "Pending dead letters 59", "51 Redriven or discarded", "52 Pending")
 	j.inspect("queue-letters")
 	j.press("Choose pending")
 	j.admin.get("/queues/redrive?name=workers").want(409, "written by a client", "Trusted origins")
+	j.fill("offsets=7") // It is typed, but not chosen.
+	j.press("Discard chosen")
+	j.sees("This discards 1 dead letter of dlq.jobs")
+	j.open("/queues/letters?name=workers")
 	j.fill("filter=key = 'key2'", "offsets=1:55", "origins=orders-again")
 	j.press("Choose")
 	j.sees("17 shown; 59 pending in all")

@@ -51,6 +51,7 @@ func TestGroupListExplainsLagInBubble(t *testing.T) {
 			t.Errorf("the committed offset links to %q, and the topic to %q", offset, topic)
 		}
 		s.await("/topics/t/groups", "0 Stopped 50")
+		c.Expect(0, `note: "\?" marks a group that is not among the ten`, "group list -o wide")
 
 		s.await("/clients?routine=on", "group rebalanced", "topic created")
 		s.get("/clients?q=reader").want(200, "group rebalanced")
@@ -81,10 +82,10 @@ func TestReplayInBubble(t *testing.T) {
 		work(5)
 		form := s.await("/queues/detail?name=jobs", "Backlog 0 unfinished", "with 0 consumers").follow("Replay")
 		form.submit("since=time", "time=soon").want(400)
-		form.submit("since=time", "time=2999-01-01").want(400, "has kept no job")
-		preview := form.submit("since=time", "time=-45s").want(200, "New backlog 0 5 3 2")
+		form.submit("since=time", "time=2999-01-01").want(404, "2999-01-01T00:00:00Z is in the future")
+		preview := form.submit("since=time", "time=45s").want(200, "up to 2 jobs since 2", "New backlog 0 5 3 up to 2")
 		time.Sleep(time.Minute) // The confirmation keeps the time of the preview.
-		preview.submit().settles("Backlog 2 unfinished")
+		preview.submit().settles("Backlog up to 2 unfinished")
 		if d := s.post("/queues/replay?name=t", "since=start"); !strings.Contains(d.text(), "does not exist") {
 			t.Errorf("a topic is replayed: %s", d.text())
 		}

@@ -31,7 +31,8 @@ func TestRemoveMembersInBubble(t *testing.T) {
 		s.get("/groups/remove-members?name=g").want(409, "o member is silent")
 		time.Sleep(25 * time.Second)
 
-		page := s.get("/groups/detail?name=g").want(200, "Member <i>app@", "remove-members GROUP --silent", "silent for 25s")
+		page := s.get("/groups/detail?name=g").want(200, "Member <i>app@", "remove-members g --silent", "silent for 25s")
+		s.post("/groups/seek?name=g", "to=end").want(409, "2 silent members", "Remove silent members").lacks("active member")
 		stale := page.follow("Remove silent members").want(200, "removes 2 members")
 		heartbeat("paused")
 		stale.submit().want(409, "changed since the preview")

@@ -19,7 +19,7 @@ func TestDescribeNamesTheRecordsThatAGroupMaySkip(t *testing.T) {
 		r.Sluice("produce t -p 1", "meanwhile")
 		out := r.Expect(0, `(?s)Set the missing offsets before.* 3 records there`, "group describe g")
 		advice := regexp.MustCompile(`sluice (group seek .*)`).FindStringSubmatch(out)
-		r.Sluice(strings.Replace(advice[1], "GROUP", "g", 1))
+		r.Sluice(advice[1])
 		if out := r.Expect(0, "Start a consumer", "group describe g"); strings.Contains(out, "problem:") {
 			r.T.Errorf("after the advised command:\n%s", out)
 		}

@@ -185,7 +185,7 @@ func TestReplayAsksBeforeItRepeatsEarlierJobs(t *testing.T) {
 		o.Must(errors.Join(worker.Signal(syscall.SIGINT), worker.Wait()))
 
 		o.Await("lag 1", "queue describe jobs")
-		o.fails("queue replay jobs --since 15s", 2, "would repeat up to 2 finished jobs from before --since")
+		o.fails("queue replay jobs --since 15s", 2, "would repeat up to 2 finished jobs from before 2")
 		o.Sluice("queue replay jobs --since 15s --yes")
 		o.prints("consume jobs --share -g jobs -n 3", "a", "b", "c")
 	})

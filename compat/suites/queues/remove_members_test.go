@@ -172,8 +172,9 @@ func TestSilentMembersAreRemovedFromEveryKindOfGroup(t *testing.T) {
 
 		for _, kind := range groupKinds {
 			o.Expect(0, `cause: Stopped\. Member app@\S+ has sent no heartbeat for 5m\S*, and is removed after 30m\. `+
-				`The group waits up to 2[45]m\S* more\..* run sluice group remove-members GROUP --silent\.`, "group describe "+kind)
+				`The group waits up to 2[45]m\S* more\..* run sluice group remove-members `+kind+` --silent\.`, "group describe "+kind)
 			o.fails("group delete --yes "+kind, 4, "sluice group remove-members --silent "+kind)
+			o.fails("group seek --to end "+kind, 4, "it has 1 silent member")
 			o.Expect(0, `app@\S+ +\d +silent for 5m.*\nnothing was changed`, "group remove-members --silent --dry-run "+kind)
 			o.Expect(0, "removed 1 member from group "+kind, "group remove-members --silent "+kind)
 			o.Expect(0, `(?s)Empty, 0 members.*an administrator removed the member`, "group describe "+kind)
@@ -225,7 +226,7 @@ func TestDeadMemberIsNamedAndRemovedThroughFailovers(t *testing.T) {
 		successor, stop := o.read(kgo.ConsumerGroup("classic"), kgo.RebalanceTimeout(time.Hour))
 		defer stop()
 		time.Sleep(45 * time.Second)
-		o.Expect(0, `cause: Stopped\. Member app@.* remove-members GROUP --silent`, "group describe classic")
+		o.Expect(0, `cause: Stopped\. Member app@.* remove-members classic --silent`, "group describe classic")
 		o.Expect(0, `classic +PreparingRebalance +consumer +classic +\d +1 +Stopped\n`, "group list -o wide")
 
 		o.killLeader("__consumer_offsets")
@@ -251,7 +252,7 @@ func TestUnusedMemberIDIsNamedAndRemoved(t *testing.T) {
 
 		// The rebalance timeout of the members is a minute.
 		o.Expect(0, `cause: Rebalancing\. Client restless@\S+ was given a member id 2\ds ago and has not joined with it\. `+
-			`The group waits up to [34]\ds more\. To end the wait, run sluice group remove-members GROUP --silent\.`, "group describe g")
+			`The group waits up to [34]\ds more\. To end the wait, run sluice group remove-members g --silent\.`, "group describe g")
 		o.prints("group remove-members g --silent -o name", resp.MemberID)
 		time.Sleep(5 * time.Second)
 		o.Expect(0, "Stable, 2 members", "group describe g")

@@ -13,6 +13,14 @@ func Count(n int64, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
+// UpTo is Count for a difference of offsets, some of which may be transaction markers or removed records: "up to 6 records".
+func UpTo(n int64, noun string) string {
+	if n == 0 {
+		return Count(n, noun)
+	}
+	return "up to " + Count(n, noun)
+}
+
 // SomeOf lists the first five names and counts the rest.
 func SomeOf(names []string) string {
 	const few = 5

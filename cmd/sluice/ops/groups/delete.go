@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,11 +28,14 @@ func PlanDelete(ctx context.Context, c *ops.Client, names []string) ([]Loss, err
 		return nil, err
 	}
 	losses, err := roundtrip.Map(ctx, found, func(ctx context.Context, g groupadmin.Group) (Loss, error) {
-		if err := RequireEmpty(c, g, "delete"); err != nil {
+		if err := RequireEmpty(ctx, c, g, "delete"); err != nil {
 			return Loss{}, err
 		}
 		positions, err := c.Groups().Positions(ctx, g)
-		return Loss{g.Name, len(positions), len(positions.Topics())}, cmp.Or(err, ProtectProgress("delete", g.Name, positions.Topics()...))
+		if err != nil {
+			return Loss{}, err
+		}
+		return Loss{g.Name, len(positions), len(positions.Topics())}, protectPositions(ctx, c, "delete", g, positions)
 	})
 	if err != nil {
 		return nil, err
@@ -75,7 +77,7 @@ func PlanDeleteOffsets(ctx context.Context, c *ops.Client, name string, selected
 			c.Style.Advice(ops.NoSelectedOffsets, name))
 	}
 	return OffsetDeletion{Loss{name, len(found), len(found.Topics())}, found.Sorted(), g.Type == groupadmin.Share},
-		ProtectProgress("delete the offsets of", name, found.Topics()...)
+		protectPositions(ctx, c, "delete the offsets of", g, found)
 }
 
 // Apply deletes the offsets.

@@ -61,13 +61,16 @@ func paceOf(g *Detail, report *activity.Report) pace {
 		if p.behind++; lag[i] == 0 {
 			p.behind = 0
 		}
+		if report.Jumped(g.Name, i) {
+			continue
+		}
 		growth, rate := (lag[i]-lag[i-1])/float32(activity.Interval.Seconds()), float32(0)
 		if i < len(known) {
 			rate = max(known[i], 0)
 		}
 		consumed, produced := rate, rate+growth
 		if share {
-			consumed, produced = rate-growth, rate
+			consumed, produced = finishedRate(known, i, growth), rate
 		}
 		if p.idle++; consumed > 0 {
 			p.idle = 0
@@ -81,7 +84,34 @@ func paceOf(g *Detail, report *activity.Report) pace {
 	if share && len(g.Members) == 0 && p.meanConsumed < samplingError*p.meanProduced {
 		p.meanConsumed = 0
 	}
+	if !share && slices.ContainsFunc(g.Partitions, func(l Lag) bool { return l.Committed < 0 && l.Lag > 0 }) {
+		p.behind = min(p.behind, longestStall(p.stalls)) // Such a lag is never zero, but stalls count only the records that are due.
+	}
 	return p
+}
+
+// finishedRate returns how fast a share group has finished records in a slot. It can be negative, because a burst can be in
+// the lag one slot before or after it is in the traffic. A growth that no such traffic explains is a replay.
+func finishedRate(traffic []float32, slot int, growth float32) float32 {
+	at := func(i int) float32 {
+		if i >= len(traffic) {
+			return 0
+		}
+		return max(traffic[i], 0)
+	}
+
+	if nearby := at(slot-1) + at(slot) + at(slot+1); growth > 2*nearby {
+		return 0
+	}
+	return at(slot) - growth
+}
+
+// longestStall returns the most samples for which one offset has had lag.
+func longestStall(stalls []activity.Stall) (samples int) {
+	for _, s := range stalls {
+		samples = max(samples, s.Slots+1)
+	}
+	return samples
 }
 
 // meanRate returns the mean of a sum of rates. A derived rate is inexact, so less than half a record in all is none.
@@ -143,7 +173,7 @@ func paceCause(g *Detail, p *pace) Cause {
 		return Cause{"slow", rates + slowAdvice(g, p)}
 	default:
 		left := seconds(min(lag/(p.meanConsumed-p.meanProduced), 1e9))
-		return Cause{"catching_up", rates + " At these rates it needs " + left + "." + throttled}
+		return Cause{"catching_up", rates + " At these rates it needs " + left + "." + throttled + hotPartitionText(g)}
 	}
 	return Cause{}
 }
@@ -207,6 +237,6 @@ func deletedCause(g *Detail) Cause {
 		return Cause{}
 	}
 	return Cause{"records_deleted", fmt.Sprintf("Retention or a trim deleted up to %s of %s before the group read them. A consumer skips them or "+
-		"fails, as its auto.offset.reset says. To continue at the oldest record, run sluice group seek GROUP --to start --topic %s.",
-		wording.Count(n, "record"), wording.SomeOf(where), strings.Replace(where[0], "/", ":", 1))}
+		"fails, as its auto.offset.reset says. To continue at the oldest record, run sluice group seek %s --to start --topic %s.",
+		wording.Count(n, "record"), wording.SomeOf(where), inCommand(g.Name), strings.Replace(where[0], "/", ":", 1))}
 }

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
@@ -47,7 +48,9 @@ func TestLagCause(t *testing.T) {
 			series(activity.Key{Metric: activity.Lag, Topic: "t", Group: "g"}, func(ago float32) float32 {
 				return float32(c.lag) - 5*ago*(c.produced-c.consumed)
 			}),
-			series(activity.Key{Metric: activity.Consumed, Topic: "t", Group: "g"}, func(float32) float32 { return c.consumed }),
+			series(activity.Key{Metric: activity.Consumed, Topic: "t", Group: "g"}, func(float32) float32 {
+				return cmp.Or(c.consumed, activity.Unknown) // as the sampler reports offsets that stand still
+			}),
 			series(activity.Key{Metric: activity.RecordsIn, Topic: "t"}, func(float32) float32 { return c.produced }),
 		}})
 		got := lagCause(g, &p).Title()
@@ -74,5 +77,15 @@ func TestIdleShareGroupConsumesNothing(t *testing.T) {
 		if cause := lagCause(g, &p); Rate(p.meanConsumed) != "0/s" || cause.Kind != "stopped" {
 			t.Errorf("%+v: consumes %s, with the cause %v", c, Rate(p.meanConsumed), cause)
 		}
+	}
+}
+
+func TestReplayDoesNotHideFinishedJobs(t *testing.T) {
+	g := &Detail{Name: "g", Type: "share", Members: make([]Member, 1), Lag: 800, Partitions: []Lag{{Topic: "t", End: 1000, Lag: 800}}}
+	lag := activity.Series{Key: activity.Key{Metric: activity.Lag, Topic: "t", Group: "g"}, Values: []float32{0, 0, 1000, 950, 900, 850, 800}}
+
+	p := paceOf(g, &activity.Report{Series: []activity.Series{lag}})
+	if cause := lagCause(g, &p); cause.Kind != "catching_up" || p.meanProduced != 0 {
+		t.Errorf("%v are produced, with the cause %v", p.meanProduced, cause)
 	}
 }

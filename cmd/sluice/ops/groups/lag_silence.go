@@ -10,8 +10,10 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 )
 
-// RemoveSilent is the command that removes silent members. The group is a placeholder, so that no id needs quoting for a shell.
-const RemoveSilent = "sluice group remove-members GROUP --silent"
+// RemoveSilent returns the command that removes the silent members of a group.
+func RemoveSilent(group string) string {
+	return "sluice group remove-members " + inCommand(group) + " --silent"
+}
 
 func deadlinesOf(report *activity.Report, group string) activity.Deadlines {
 	if i := slices.IndexFunc(report.Deadlines, func(d activity.Deadlines) bool { return d.Group == group }); i >= 0 {
@@ -48,10 +50,10 @@ func silenceCause(g *Detail, silent []activity.SilentMember) Cause {
 	}
 
 	if last.Unused {
-		return Cause{"rebalancing", "Client " + Silence(last) + ". " + wait + ". To end the wait, run " + RemoveSilent + "."}
+		return Cause{"rebalancing", "Client " + Silence(last) + ". " + wait + ". To end the wait, run " + RemoveSilent(g.Name) + "."}
 	}
 	return Cause{"stopped", "Member " + Silence(last) + ". " + wait + ". Look for a crash, a long pause or a network fault. " +
-		"To end the wait, run " + RemoveSilent + "."}
+		"To end the wait, run " + RemoveSilent(g.Name) + "."}
 }
 
 // waitsFor reports whether a silent member holds up a rebalance, or keeps work from the other members.

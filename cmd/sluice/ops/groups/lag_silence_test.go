@@ -24,7 +24,7 @@ func TestSilenceCause(t *testing.T) {
 		"rebalance ends sooner": {"PreparingRebalance", "consumer", 0, 0, awaited, "removed after 5m. The group waits up to 4m more."},
 		"is idle":               {"Stable", "consumer", 2, 0, dead, ""},
 		"worker of a queue":     {"Stable", "share", 2, 2, dead, ""},
-		"sole reader":           {"Stable", "share", 1, 1, dead, RemoveSilent},
+		"sole reader":           {"Stable", "share", 1, 1, dead, "remove-members GROUP --silent"},
 		"id holds up a join":    {"PreparingRebalance", "consumer", 0, 0, unused, "member id 6s ago and has not joined with it. The group waits up to 39s more."},
 		"id holds up nothing":   {"Stable", "consumer", 1, 1, unused, ""},
 	} {

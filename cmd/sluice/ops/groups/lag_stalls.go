@@ -41,8 +41,11 @@ func stalledPartitions(g *Detail, p *pace) (stalled []Lag, slots int) {
 			working[l.Member]++
 		}
 	}
+	// A single waiting partition stands out only if the backlog of the others does not shrink.
+	catchingUp := p.meanConsumed > p.meanProduced
 	stalled = slices.DeleteFunc(overdue, func(l Lag) bool {
-		return !isStalled(l) || working[l.Member] > 0 && waiting[l.Member] > 1
+		awaitsTurn := working[l.Member] > 0 && (waiting[l.Member] > 1 || catchingUp)
+		return !isStalled(l) || awaitsTurn
 	})
 	slices.SortStableFunc(stalled, func(a, b Lag) int { return slotsOf(b) - slotsOf(a) })
 	if len(stalled) > 0 {

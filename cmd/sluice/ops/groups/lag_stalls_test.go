@@ -7,6 +7,30 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 )
 
+func TestPartitionAwaitsItsTurnWhileItsMemberCatchesUp(t *testing.T) {
+	for member, want := range map[string]string{"a": "catching_up", "b": "blocked"} {
+		g := &Detail{Name: "g", Members: make([]Member, 2), Lag: 1000, Partitions: []Lag{
+			{Topic: "t", Partition: 0, Committed: 7, End: 507, Lag: 500, Member: "a"},
+			{Topic: "t", Partition: 1, Committed: 7, End: 507, Lag: 500, Member: member},
+		}}
+		p := pace{meanConsumed: 5, samples: 12, behind: 12, stalls: []activity.Stall{{Topic: "t", Partition: 1, Offset: 7, Slots: 9}}}
+		if got := lagCause(g, &p); got.Kind != want {
+			t.Errorf("member %s has the waiting partition: got %v, want %s", member, got, want)
+		}
+	}
+}
+
+func TestCatchingUpNamesAHotPartition(t *testing.T) {
+	g := &Detail{Name: "g", Members: make([]Member, 2), Lag: 400, Partitions: []Lag{
+		{Topic: "t", Partition: 0, Committed: 7, End: 7, Member: "a"},
+		{Topic: "t", Partition: 1, Committed: 7, End: 407, Lag: 400, Member: "b"},
+	}}
+	got := lagCause(g, &pace{meanConsumed: 1, samples: 12, behind: 12})
+	if got.Kind != "catching_up" || !strings.Contains(got.Text, "Partition t/1 has 100 % of the lag") {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestStalledPartition(t *testing.T) {
 	type partition struct {
 		member  string

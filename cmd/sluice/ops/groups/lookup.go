@@ -9,10 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
+	"github.com/sluicelog/sluice/controller/meta"
 )
 
 func noGroup(ctx context.Context, c *ops.Client, name string) error {
@@ -57,21 +59,54 @@ func Lookup(ctx context.Context, c *ops.Client, name string, share bool) (groupa
 	return g, nil
 }
 
+// SilentMembersError rejects a change of a group that has members, some of which have stopped their heartbeats.
+type SilentMembersError struct{ error }
+
+// Unwrap returns the error with its kind.
+func (e SilentMembersError) Unwrap() error { return e.error }
+
 // RequireEmpty rejects a group with members, which would overwrite a change of its offsets.
-func RequireEmpty(c *ops.Client, g groupadmin.Group, verb string) error {
+func RequireEmpty(ctx context.Context, c *ops.Client, g groupadmin.Group, verb string) error {
 	if len(g.Members) == 0 {
 		return nil
 	}
-	var names []string
+
+	detail := detailOf(g, nil)
+	reported, _ := detail.askSilent(ctx, c, false) // Without the report, every member counts as active.
+	var active, silent []string
 	for _, m := range g.Members {
-		names = append(names, c.Style.Name(memberName(m)))
+		name := c.Style.Name(memberName(m))
+		if slices.ContainsFunc(reported, func(s activity.SilentMember) bool { return s.ID == m.ID }) {
+			silent = append(silent, name)
+		} else {
+			active = append(active, name)
+		}
 	}
-	const shown = 5
-	if len(names) > shown {
-		names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))
+
+	var members, steps []string
+	if len(active) > 0 {
+		members = append(members, fmt.Sprintf("%s (%s)", wording.Count(int64(len(active)), "active member"), wording.SomeOf(active)))
+		steps = append(steps, "stop them first")
 	}
-	return ops.Codef(ops.Conflict, kerr.NonEmptyGroup, "%s group %q: it has %s (%s); stop them first%s", verb, g.Name,
-		wording.Count(int64(len(g.Members)), "active member"), strings.Join(names, ", "), c.Style.Advice(ops.GroupHasMembers, g.Name))
+	if len(silent) > 0 {
+		members = append(members, fmt.Sprintf("%s (%s)", wording.Count(int64(len(silent)), "silent member"), wording.SomeOf(silent)))
+		steps = append(steps, "remove the silent ones if they have crashed")
+	}
+
+	err := ops.Codef(ops.Conflict, kerr.NonEmptyGroup, "%s group %q: it has %s; %s%s", verb, g.Name,
+		strings.Join(members, " and "), strings.Join(steps, ", and "), c.Style.Advice(ops.GroupHasMembers, g.Name))
+	if len(silent) > 0 {
+		return SilentMembersError{err}
+	}
+	return err
+}
+
+// inCommand returns a group's name for a suggested command, or a placeholder if a shell could misread it.
+func inCommand(group string) string {
+	if meta.CheckTopicName(group) != nil || strings.HasPrefix(group, "-") {
+		return "GROUP"
+	}
+	return group
 }
 
 // ProtectProgress rejects an action of a group in some topics, if the group stores the progress of redrive for one of them.

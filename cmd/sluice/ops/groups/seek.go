@@ -65,6 +65,8 @@ type Move struct {
 	From      int64  `json:"from_offset"` // -1: none
 	To        int64  `json:"to_offset"`
 	End       int64  `json:"end_offset"`
+	// start is the log start offset.
+	start int64
 }
 
 // ErrNoOffsets marks a reset of all topics of a group that has none.
@@ -73,6 +75,8 @@ var ErrNoOffsets = errors.New("no committed offsets")
 // SeekPlan is a resolved offset reset.
 type SeekPlan struct {
 	Moves []Move
+	// to is the requested position, if it was one.
+	to    offsets.Position
 	group groupadmin.Group
 	// committed are the group's offsets, and source those of another group or a file.
 	committed, source groupadmin.Positions
@@ -87,7 +91,7 @@ func PlanSeek(ctx context.Context, c *ops.Client, s Seek) (plan SeekPlan, err er
 	if plan.group, err = Lookup(ctx, c, s.Group, s.Share); err != nil {
 		return plan, err
 	}
-	if err := RequireEmpty(c, plan.group, "seek"); err != nil {
+	if err := RequireEmpty(ctx, c, plan.group, "seek"); err != nil {
 		return plan, err
 	}
 	committed, err := c.Groups().Positions(ctx, plan.group)
@@ -106,6 +110,9 @@ func PlanSeek(ctx context.Context, c *ops.Client, s Seek) (plan SeekPlan, err er
 	plan.Moves, err = s.moves(ctx, c, committed)
 	plan.committed = committed
 	plan.source = s.ToOffsets
+	if s.To != nil {
+		plan.to = *s.To
+	}
 	return plan, err
 }
 
@@ -195,7 +202,7 @@ func (s *Seek) moves(ctx context.Context, c *ops.Client, committed groupadmin.Po
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(spans), groupadmin.ComparePartitions) {
 		span := spans[p]
-		m := Move{Topic: p.Topic, Partition: p.Number, From: -1, To: span.From, End: span.End}
+		m := Move{Topic: p.Topic, Partition: p.Number, From: -1, To: span.From, End: span.End, start: span.Start}
 		if at, ok := committed[p]; ok {
 			m.From = at.Offset
 		}
@@ -230,7 +237,7 @@ func (p SeekPlan) Apply(ctx context.Context, c *ops.Client) error {
 		moved.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To, LeaderEpoch: -1, Metadata: p.metadataOf(m)})
 	}
 	if err := c.Groups().Reset(ctx, p.group, moved); err != nil {
-		return fmt.Errorf("seek %w", err)
+		return fmt.Errorf("reset the offsets: %w", err)
 	}
 	return nil
 }

@@ -52,9 +52,9 @@ func (g *Detail) uncommittedProblems() []Problem {
 
 	p.Text = fmt.Sprintf("the group has no offset in %s, so a consumer with auto.offset.reset=latest skips up to %s there",
 		wording.SomeOf(p.Partitions), wording.Count(records, "record"))
-	p.Remedy = "to read them all, run sluice group seek GROUP --to start" + flags.String()
+	p.Remedy = "to read them all, run sluice group seek " + inCommand(g.Name) + " --to start" + flags.String()
 	if len(g.Members) > 0 {
-		p.Remedy = "to read them all, stop the members and run sluice group seek GROUP --to start" + flags.String()
+		p.Remedy = "to read them all, stop the members and run sluice group seek " + inCommand(g.Name) + " --to start" + flags.String()
 	}
 	return []Problem{p}
 }

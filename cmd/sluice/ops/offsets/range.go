@@ -28,6 +28,9 @@ type Position struct {
 	N      int64
 }
 
+// Time formats a position whose origin is AtTime, so that a preview shows what a duration has resolved to.
+func (p Position) Time() string { return time.UnixMilli(p.N).UTC().Format(time.RFC3339) }
+
 // Range is an offset expression. To is exclusive, and valid only if Bounded is set.
 type Range struct {
 	From, To Position

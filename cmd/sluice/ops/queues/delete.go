@@ -40,7 +40,8 @@ type Loss struct {
 	partitions []topics.Partition // of the queue's topic, as they were counted
 }
 
-// PlanDelete returns the effect of deleting a queue, or the remains of one. Without force, any Work is an error.
+// PlanDelete returns the effect of deleting a queue, or the remains of one. Without force, any Work is an error,
+// and so is a group that could not be checked.
 func PlanDelete(ctx context.Context, c *ops.Client, name string, force bool) (Loss, error) {
 	p, err := inspect(ctx, c, name)
 	l := Loss{Name: name, Topics: []string{}, parts: p}
@@ -59,7 +60,7 @@ func PlanDelete(ctx context.Context, c *ops.Client, name string, force bool) (Lo
 	case !p.ownsTopic() && !p.ownsSettings():
 		return l, ops.Errorf(ops.NotFound, "queue %q does not exist%s", name, c.Style.Location)
 	}
-	if err := groups.RequireEmpty(c, p.group, "delete"); err != nil {
+	if err := groups.RequireEmpty(ctx, c, p.group, "delete"); err != nil {
 		return l, err
 	}
 	// Records come first, because a record that finishes meanwhile can become a dead letter.
@@ -72,7 +73,42 @@ func PlanDelete(ctx context.Context, c *ops.Client, name string, force bool) (Lo
 	if len(l.Work) > 0 && !force {
 		return l, ops.Errorf(ops.Conflict, "queue %s has %s%s", name, strings.Join(l.Work, ", "), c.Style.Advice(ops.QueueInUse, name))
 	}
+	if l.Incomplete != nil && !force {
+		return l, ops.Errorf(ops.Unavailable, "other groups may use the queue's topics: %s; try again%s", l.Incomplete.Error(),
+			c.Style.Advice(ops.QueueInUse, name))
+	}
 	return l, nil
+}
+
+// Summary names what the deletion removes and what it keeps.
+func (l *Loss) Summary() string {
+	text := "its share group and settings"
+	for _, topic := range l.Topics {
+		text += ", topic " + topic
+	}
+	if len(l.Work) > 0 {
+		text += "; it has " + strings.Join(l.Work, ", ")
+	}
+	for _, topic := range l.Kept {
+		text += "; topic " + topic + " is kept"
+	}
+	return text
+}
+
+// Warning says what a forced deletion could not check, or returns "".
+func (l *Loss) Warning() string {
+	if l.Incomplete == nil {
+		return ""
+	}
+	return "other groups may use the queue's topics, and its dead-letter topic is deleted only if all can be listed: " + l.Incomplete.Error()
+}
+
+// TopicID tells a queue from a later one of the same name. It is empty if the queue has lost its topic.
+func (l *Loss) TopicID() string {
+	if l.parts.topic == nil {
+		return ""
+	}
+	return l.parts.topic.ID
 }
 
 func (l *Loss) addTopic(ctx context.Context, c *ops.Client, positions groupadmin.Positions) error {
@@ -104,7 +140,7 @@ func (l *Loss) addTopic(ctx context.Context, c *ops.Client, positions groupadmin
 		}
 	}
 	if unfinished > 0 {
-		l.Work = append(l.Work, wording.Count(unfinished, "unfinished record"))
+		l.Work = append(l.Work, wording.UpTo(unfinished, "unfinished record"))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -176,6 +177,16 @@ func Redrive(ctx context.Context, c *ops.Client, o redrive.Options) (redrive.Res
 	}
 	defer writer.Close()
 	result, err := redrive.Run(ctx, writer.Retrying(), o)
+	if rejected, ok := errors.AsType[*redrive.WriteError](err); ok && errors.Is(err, kerr.PolicyViolation) {
+		if mirrored := requireUnmirrored(ctx, c, o, rejected.Topic); mirrored != nil {
+			return result, mirrored
+		}
+	}
+	if o.DryRun {
+		if mirrored := requireUnmirrored(ctx, c, o, slices.Sorted(maps.Keys(result.Records))...); mirrored != nil {
+			return redrive.Result{}, mirrored
+		}
+	}
 	switch {
 	case errors.Is(err, redrive.ErrUnrecoverable), errors.Is(err, redrive.ErrNoDestination), errors.Is(err, redrive.ErrNoLetter):
 		err = ops.Errorf(ops.NotFound, "%w", err)
@@ -188,6 +199,19 @@ func Redrive(ctx context.Context, c *ops.Client, o redrive.Options) (redrive.Res
 		err = fmt.Errorf("redrive stopped, and can be repeated: %w", err)
 	}
 	return result, err
+}
+
+// requireUnmirrored has the kind and code of the broker's rejection, which names no reason.
+func requireUnmirrored(ctx context.Context, c *ops.Client, o redrive.Options, destinations ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	for _, topic := range destinations {
+		if mirror := c.MirrorOf(ctx, topic); mirror != "" {
+			return ops.Codef(ops.Denied, kerr.PolicyViolation,
+				"topic %s is read-only until mirror %s is promoted; redrive its dead letters on the source, or after the promotion", topic, mirror)
+		}
+	}
+	return nil
 }
 
 func checkRedrive(ctx context.Context, c *ops.Client, o redrive.Options) error {
@@ -212,5 +236,5 @@ func checkRedrive(ctx context.Context, c *ops.Client, o redrive.Options) error {
 		return ops.Errorf(ops.Conflict, "share group %q cannot store the progress%s", o.Group,
 			c.Style.Advice(ops.ShareProgressGroup, o.Group))
 	}
-	return groups.RequireEmpty(c, g, "store the progress in")
+	return groups.RequireEmpty(ctx, c, g, "store the progress in")
 }

@@ -43,6 +43,8 @@ type Result struct {
 	Repeated  int64 // dead letters of a record that the run had already sent
 	Discarded int64
 	Ends      []int64 // of the dead-letter partitions at the start
+	// Groups counts the sent and discarded dead letters by the group that they name. It has at most maxGroups.
+	Groups map[string]int64
 }
 
 type run struct {
@@ -61,7 +63,7 @@ type run struct {
 func Run(ctx context.Context, cl retry.Client, o Options) (Result, error) {
 	r := &run{
 		Options: o, cl: cl, logs: newLogs(cl.Client), left: cmp.Or(o.Limit, math.MaxInt64),
-		sent: make(map[identity]bool), result: Result{Records: make(map[string]int64)},
+		sent: make(map[identity]bool), result: Result{Records: make(map[string]int64), Groups: make(map[string]int64)},
 	}
 	progress, err := r.start(ctx)
 	if err != nil {
@@ -126,6 +128,7 @@ func (r *run) drain(ctx context.Context, partition int32, progress Progress, set
 		if r.OnBatch != nil {
 			r.OnBatch(len(b.records) + b.discarded)
 		}
+		r.result.addGroups(b.groups)
 		r.result.Skipped += int64(len(b.skipped))
 		r.result.Repeated += b.repeated
 		r.result.Discarded += int64(b.discarded)
@@ -152,6 +155,7 @@ func (r *run) fill(ctx context.Context, b *batch, set finished.Ranges) error {
 			continue
 		case r.Discard:
 			b.discarded++
+			b.groups = append(b.groups, LetterOf(letter).Group)
 			r.left--
 			continue
 		}
@@ -184,6 +188,7 @@ func (r *run) take(ctx context.Context, b *batch, letter *kgo.Record) (full bool
 		return false, err
 	}
 	id := identityOf(from, letter)
+	group := LetterOf(letter).Group
 	if r.sent[id] {
 		b.repeated++
 		return false, nil
@@ -211,6 +216,7 @@ func (r *run) take(ctx context.Context, b *batch, letter *kgo.Record) (full bool
 	if !b.add(record, limit) {
 		return true, nil
 	}
+	b.groups = append(b.groups, group)
 	r.left--
 	if len(r.sent) == maxRemembered {
 		clear(r.sent)

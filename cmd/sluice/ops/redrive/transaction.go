@@ -3,7 +3,6 @@ package redrive
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -46,6 +45,7 @@ type batch struct {
 	skipped    []error
 	repeated   int64
 	discarded  int
+	groups     []string         // of the sent and discarded dead letters
 	unselected []finished.Range // stay pending
 	progress   Progress         // after the commit
 }
@@ -114,7 +114,7 @@ func (r *run) produce(ctx context.Context, records []*kgo.Record) error {
 	for _, record := range records {
 		r.cl.Produce(ctx, record, func(record *kgo.Record, err error) {
 			if err != nil {
-				err = fmt.Errorf("write to %s/%d: %w", record.Topic, record.Partition, err)
+				err = &WriteError{Topic: record.Topic, Partition: record.Partition, Err: err}
 			}
 			results <- err
 		})

@@ -29,6 +29,7 @@ type block interface{ kind() string }
 func (notice) kind() string      { return "notice" }
 func (stats) kind() string       { return "stats" }
 func (empty) kind() string       { return "empty" }
+func (buttons) kind() string     { return "buttons" }
 func (columns) kind() string     { return "columns" }
 func (*table) kind() string      { return "table" }
 func (*chart) kind() string      { return "chart" }
@@ -91,6 +92,7 @@ type stat struct {
 
 type (
 	stats   []stat
+	buttons []link
 	columns []block
 	empty   struct{ Title, Text string }
 )

@@ -24,6 +24,8 @@ import (
 // maxRedrive keeps a redrive within the time of one request.
 const maxRedrive = 10_000
 
+const maxReasonBytes = 400
+
 // letterState is the progress in a dead-letter topic, or the reason why it is unknown.
 type letterState struct {
 	topic    string
@@ -58,13 +60,13 @@ func (s letterState) of(l redrive.Letter) (b badge, pending bool) {
 		return badge{"Unknown", neutral}, false
 	}
 	if p := s.progress[l.Partition]; l.Offset < p.End && !p.Pending().Has(l.Offset) {
-		return badge{"Finished", neutral}, false
+		return badge{"Redriven or discarded", neutral}, false // The progress does not record which.
 	}
 	return badge{"Pending", warn}, true
 }
 
 func letterTable(title string) *table {
-	return newTable(title, "Offset and time (UTC)", "Key", "Value", "Origin and group", "")
+	return newTable(title, "Offset and time (UTC)", "Key", "Value", "Error", "Origin and group", "")
 }
 
 // addLetter links to the dialogs if the dead letter is pending.
@@ -79,10 +81,11 @@ func addLetter(r *request, t *table, s letterState, l redrive.Letter, state badg
 		only := []string{"name", r.get("name"), "partition", partition, "offsets", offset, "origins", r.get("origins")}
 		actions = r.changes(to("Redrive", address("/queues/redrive", only...)), to("Discard", address("/queues/discard", only...)).as(danger))
 	}
-	about := fmt.Sprintf("%.100s, delivery %.10s. %.400s", l.Group, l.Deliveries, cmp.Or(l.WorkerError, l.Reason))
+	about := fmt.Sprintf("%.100s, delivery %.10s", l.Group, l.Deliveries)
+	reason := shorten(cmp.Or(l.WorkerError, l.Reason, absent), maxReasonBytes)
 	rec := &ask.Record{Key: l.Key, Value: l.Value}
 	t.add(position, code(r.payload(rec, schemas.Key, inList).Preview), code(r.payload(rec, schemas.Value, inList).Preview),
-		long(shorten(l.Origin, previewBytes)).noting(about), actionCell(actions))
+		long(reason), long(shorten(l.Origin, previewBytes)).noting(about), actionCell(actions))
 }
 
 func latestLetters(r *request, s letterState) block {
@@ -171,12 +174,7 @@ func pendingLetters(r *request) (*page, error) {
 	}
 	t.Footer = count(len(shown)) + " shown; " + s.stat().Value + " pending in all"
 	if len(shown) > 0 {
-		var chosen []string
-		for _, name := range []string{"name", "filter", "partition", "offsets", "origins"} {
-			chosen = append(chosen, name, r.get(name))
-		}
-		p.Actions = r.changes(to("Discard chosen", address("/queues/discard", chosen...)).as(danger),
-			to("Redrive chosen", address("/queues/redrive", chosen...)).as(primary))
+		p.Toolbar.Actions = r.changes(to("Redrive chosen", "/queues/redrive"), to("Discard chosen", "/queues/discard").as(danger))
 	}
 	return p.add(t), nil
 }
@@ -230,35 +228,39 @@ func planLetters(r *request, o redrive.Options) (_ *change, err error) {
 	}
 	c := &change{}
 	shown, err := pin(r, c, planned)
-	t, total := redriveTable(shown.Records)
-	if total += shown.Discarded; total <= 0 || err != nil {
+	total := shown.Total()
+	if total <= 0 || err != nil {
 		return nil, cmp.Or(err, ops.Errorf(ops.NotFound, "none of the chosen dead letters of topic %s is pending", o.Topic))
 	}
 	c.warning = "This discards " + plural(total, "dead letter") + " of " + o.Topic + ". Their records are not delivered again."
 	if !o.Discard {
 		c.warning = "This produces " + plural(total, "record") + " from " + o.Topic + " again. Every group that reads a destination receives them."
-		c.effect = []block{t}
+		c.effect = []block{redriveTable(shown.Records)}
+	}
+	if warning := shown.GroupsWarning(r.get("name")); warning != "" {
+		c.warning += " " + sentence(warning)
 	}
 	if total == maxRedrive {
 		c.warning += " Repeat it for further dead letters, or use sluice redrive."
 	}
-	o.Limit, o.Ends = min(total, maxRedrive), shown.Ends
+
+	o = o.LimitedTo(&shown)
+	o.Limit = min(o.Limit, maxRedrive)
 	c.apply = func() error {
 		result, err := queues.Redrive(r.ctx, r.client, o)
-		_, sent := redriveTable(result.Records)
-		if c.done = "Redrove " + plural(sent, "record") + "."; o.Discard {
-			c.done = "Discarded " + plural(result.Discarded, "dead letter") + "."
+		c.done = "Redrove " + plural(result.Total(), "record") + "."
+		if o.Discard {
+			c.done = "Discarded " + plural(result.Total(), "dead letter") + "."
 		}
 		return err
 	}
 	return c, nil
 }
 
-func redriveTable(byTopic map[string]int64) (t *table, total int64) {
-	t = newTable("", "Destination", "Records")
+func redriveTable(byTopic map[string]int64) *table {
+	t := newTable("", "Destination", "Records")
 	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
 		t.add(long(topic), number(count(byTopic[topic])))
-		total += byTopic[topic]
 	}
-	return t, total
+	return t
 }

@@ -19,6 +19,8 @@ type toolbar struct {
 	URL, Submit  string
 	Fields, More []field
 	Expanded     bool
+	// Actions send the fields to other pages, as they are typed.
+	Actions []link
 }
 
 type fieldType string

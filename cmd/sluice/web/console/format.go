@@ -32,6 +32,16 @@ func count[T integer](n T) string {
 
 func plural[T integer](n T, singular string) string { return count(n) + " " + noun(n, singular) }
 
+// upTo formats a difference of offsets, some of which may be transaction markers or removed records.
+func upTo(n int64) string {
+	if n == 0 {
+		return "0"
+	}
+	return "up to " + count(n)
+}
+
+func upToPlural(n int64, singular string) string { return upTo(n) + " " + noun(n, singular) }
+
 func noun[T integer](n T, singular string) string {
 	if n != 1 {
 		return singular + "s"

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -58,7 +59,7 @@ func seekGroup(r *request) (*dialog, error) {
 			{"start", "The oldest record"}, {"end", "The end"}, {"time", "A time"}, {"offset", "An offset"},
 			{"shift", "The current offsets, shifted"}, {"group", "The offsets of another group"},
 		}},
-		{Name: "time", Label: "Time", When: "to=time", Example: "-1h or 2026-01-31T13:00:00Z"},
+		{Name: "time", Label: "Time", When: "to=time", Example: "1h or 2026-01-31T13:00:00Z", Help: "A duration counts back from now."},
 		{Name: "offset", Label: "Offset", When: "to=offset", Example: "100, or -10 for the last 10"},
 		{Name: "shift", Label: "Shift", When: "to=shift", Type: numeric, Help: "A negative number rewinds each partition."},
 		{Name: "group", Label: "Group to copy from", When: "to=group"},
@@ -70,29 +71,47 @@ func seekGroup(r *request) (*dialog, error) {
 		}
 		plan, err := groups.PlanSeek(r.ctx, r.client, seek)
 		if err != nil {
-			return nil, err
+			return r.groupObstacle(err), err
 		}
 		c := &change{}
-		plan.Moves, err = pin(r, c, plan.Moves)
+		shown, err := pin(r, c, plan.Moves)
+		if err != nil {
+			return nil, err
+		}
+		if !plan.Repeat(shown) {
+			return nil, errChanged("group")
+		}
+
 		t := newTable("", "Topic", "Partition", "Offset now", "New offset", "New lag")
-		var skipped, repeated int64
 		for _, m := range plan.Moves {
 			t.add(long(m.Topic), number(digits(m.Partition)), knownOffset(m.From), knownOffset(m.To), number(count(m.End-m.To)))
-			if m.From >= 0 {
-				skipped, repeated = skipped+max(m.To-m.From, 0), repeated+max(m.From-m.To, 0)
-			}
 		}
-		c.warning = fmt.Sprintf("Compared with its committed offsets, the group will read %s again and skip %s.",
-			plural(repeated, "record"), count(skipped))
+		c.warning = sentence(plan.Effect())
 		for _, warning := range plan.MetadataWarnings() {
-			c.effect = append(c.effect, notice{Tone: warn, Text: strings.ToUpper(warning[:1]) + warning[1:] + "."})
+			c.effect = append(c.effect, notice{Tone: warn, Text: sentence(warning)})
 		}
 		c.effect = append(c.effect, t)
 		c.done = "Reset the offsets of " + plural(len(plan.Moves), "partition") + "."
 		c.apply = func() error { return plan.Apply(r.ctx, r.client) }
-		return c, err
+		return c, nil
 	}
 	return d, nil
+}
+
+// groupObstacle leads from the refusal of a plan to the dialog that resolves it.
+func (r *request) groupObstacle(err error) *change {
+	name := r.get("name")
+	switch {
+	case errors.As(err, new(groups.SilentMembersError)):
+		return &change{obstacle: []block{buttons{removeSilentLink(name)}}}
+	case errors.As(err, new(groups.QueueError)):
+		return &change{obstacle: []block{buttons{replayLink(name), deleteQueueLink(name)}}}
+	}
+	return nil
+}
+
+func removeSilentLink(group string) link {
+	return to("Remove silent members", address("/groups/remove-members", "name", group))
 }
 
 func offsetWarning(loss groups.Loss) string {
@@ -108,7 +127,7 @@ func deleteOffsets(r *request) (*dialog, error) {
 		}
 		plan, err := groups.PlanDeleteOffsets(r.ctx, r.client, r.get("name"), selected)
 		if err != nil {
-			return nil, err
+			return r.groupObstacle(err), err
 		}
 		t := newTable("", "Topic", "Partition")
 		for _, p := range plan.Partitions {
@@ -127,7 +146,7 @@ func deleteGroup(r *request) (*dialog, error) {
 		name := r.get("name")
 		losses, err := groups.PlanDelete(r.ctx, r.client, []string{name})
 		if err != nil {
-			return nil, err
+			return r.groupObstacle(err), err
 		}
 		c := &change{
 			warning: offsetWarning(losses[0]), done: "Deleted group " + name + ".", next: "/groups",

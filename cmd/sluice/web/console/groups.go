@@ -123,9 +123,12 @@ func groupPage(r *request) *page {
 	at := func(path string) string { return address("/groups/"+path, "name", name) }
 	return &page{
 		Title: name, Crumbs: []link{to("Groups", "/groups")}, Tabs: r.tabs(to("Progress", at("detail")), to("Settings", at("settings"))),
-		Actions: r.changes(to("Delete offsets", at("delete-offsets")), to("Delete", at("delete")).as(danger),
-			to("Reset offsets", at("seek")).as(primary)),
+		Actions: r.changes(to("Delete offsets", at("delete-offsets")), to("Delete", at("delete")).as(danger), seekLink(name)),
 	}
+}
+
+func seekLink(group string) link {
+	return to("Reset offsets", address("/groups/seek", "name", group)).as(primary)
 }
 
 func describeGroup(r *request) (*groups.Detail, *activity.Report, error) {
@@ -148,12 +151,15 @@ func groupDetail(r *request) (*page, error) {
 	}
 	p := groupPage(r)
 	p.Live, p.Badges = true, []badge{{g.Type, neutral}}
+	if g.IsQueue() { // Its group is deleted with it.
+		p.Actions = r.changes(deleteQueueLink(g.Name), seekLink(g.Name))
+	}
 	if g.Type == string(groupadmin.Share) {
 		p.Actions = append([]link{to("Open queue", queueURL(g.Name))}, p.Actions...)
 	}
 	var largest int64
 	var oldest *int64
-	lag := stat{Label: "Lag", Value: count(g.Lag), Note: noun(g.Lag, "record")}
+	lag := stat{Label: "Lag", Value: count(g.Lag), Note: noun(g.Lag, "offset")}
 	for _, l := range g.Partitions {
 		if largest = max(largest, l.Lag); l.LagMs != nil && (l.Lag > 0 || g.Lag == 0) {
 			oldest = new(max(orZero(oldest), *l.LagMs))
@@ -173,12 +179,12 @@ func groupDetail(r *request) (*page, error) {
 	p.warnIfPartial(report)
 	g.Explain(report, r.now)
 	progress := g.Progress
-	return p.add(causeNotice(progress.Cause)...).add(problemNotices(g)...).add(stats{
+	return p.add(causeNotice(progress.Cause)...).add(remedyButtons(r, g)...).add(problemNotices(g)...).add(stats{
 		{Label: "State", Value: g.State, Tone: groupState(g.State).Tone, Note: "coordinated by broker " + digits(g.Coordinator)},
 		{Label: "Members", Value: count(len(g.Members)), Note: g.Protocol}, lag,
 		{Label: "Time lag", Value: optional(oldest, duration), Note: "age of the oldest unread record"},
 	}, progressStats(r, g, progress), columns{
-		newChart("Lag", r.slot(), compact, series{"Records", lagSeries(report, g.Name)}),
+		newChart("Lag", r.slot(), compact, series{"Offsets", lagSeries(report, g.Name)}),
 		newChart("Rates", r.slot(), recordRate, series{"Produced", report.Coverage.Only(progress.ProducedSeries)},
 			series{"Consumed", progress.ConsumedSeries}),
 	}, t, memberTable(r, g)).add(rebalanceTable(g).unlessEmpty()...), nil
@@ -189,6 +195,24 @@ func causeNotice(c groups.Cause) []block {
 		return nil
 	}
 	return []block{notice{causeTone(c), c.Title(), c.Text}}
+}
+
+// remedyButtons leads from the cause to the members or the transaction that the group waits for.
+func remedyButtons(r *request, g *groups.Detail) []block {
+	var all buttons
+	if len(g.Progress.Silent) > 0 {
+		all = r.changes(removeSilentLink(g.Name))
+	}
+
+	waits := func(l groups.Lag) bool { return l.BlockedBy != nil && l.BlockedBy.Reached }
+	if i := slices.IndexFunc(g.Partitions, waits); i >= 0 && g.Progress.Kind == "blocked" && !r.console.o.NoTransactions {
+		all = append(all, to("Show the open transaction", address("/transactions", "q", g.Partitions[i].BlockedBy.TransactionalID)))
+	}
+
+	if len(all) == 0 {
+		return nil
+	}
+	return []block{all}
 }
 
 func causeTone(c groups.Cause) tone {
@@ -241,21 +265,13 @@ func lagTopicCell(l groups.Lag) cell {
 func memberTable(r *request, g *groups.Detail) *table {
 	t := newTable("Members", "Client ID", "Member ID", "Host", "Partitions", "")
 	t.Empty = empty{"No members", "No consumer is running in this group."}
-	removal := func(pairs ...string) string {
-		return address("/groups/remove-members", append([]string{"name", g.Name}, pairs...)...)
-	}
-
-	if g.Progress != nil && len(g.Progress.Silent) > 0 {
-		t.Actions = r.changes(to("Remove silent members", removal()))
-	}
-
 	for _, m := range paginate(r, t, g.Leavers()) {
 		host := text(m.Host)
 		if m.SilentMs > 0 {
 			host = host.noting(m.Status())
 		}
 		t.add(long(m.ClientID).noting(m.InstanceID), code(m.ID), host, number(count(m.Partitions)),
-			actionCell(r.changes(to("Remove", removal("member", m.ID)))))
+			actionCell(r.changes(to("Remove", address("/groups/remove-members", "name", g.Name, "member", m.ID)))))
 	}
 	return t
 }

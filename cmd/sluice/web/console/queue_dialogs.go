@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"math"
 	"strings"
-	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/queues"
-	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
 func createQueue(r *request) (*dialog, error) {
@@ -33,23 +31,13 @@ func createQueue(r *request) (*dialog, error) {
 		topic, err := r.topicSpec(map[string]string{})
 		deliveries, deliveriesErr := r.integer("deliveries", 0, 1, math.MaxInt32)
 		held, heldErr := r.integer("held", 0, -1, math.MaxInt32)
-		duration := func(name string) time.Duration {
-			d, malformed := units.ParseDuration(cmp.Or(strings.TrimSpace(r.get(name)), "0"))
-			if malformed != nil {
-				err = invalid("%s must be a duration such as 45s, not %.40q", name, r.get(name))
-			}
-			return d
-		}
-		given := func(name string) *time.Duration {
-			if strings.TrimSpace(r.get(name)) == "" {
-				return nil
-			}
-			return new(duration(name))
-		}
+		lock, lockErr := r.duration("lock", "time for a job")
+		backoff, backoffErr := r.duration("backoff", "first delay")
+		maxBackoff, maxBackoffErr := r.duration("max_backoff", "longest delay")
+		keep, keepErr := r.duration("keep_finished", "time to keep finished jobs")
 		spec := queues.Spec{
 			Topic: topic, KeyOrder: r.has("key_order"), DelayHeader: strings.TrimSpace(r.get("delay_header")), MaxDeliveries: int(deliveries),
-			MaxHeld: int(held), Lock: duration("lock"), Backoff: given("backoff"), MaxBackoff: duration("max_backoff"),
-			KeepFinished: given("keep_finished"),
+			MaxHeld: int(held), Lock: orZero(lock), Backoff: backoff, MaxBackoff: orZero(maxBackoff), KeepFinished: keep,
 		}
 		c := &change{warning: noEffect(topic), next: queueURL(topic.Name)}
 		c.apply = func() error {
@@ -61,7 +49,7 @@ func createQueue(r *request) (*dialog, error) {
 			}
 			return err
 		}
-		return c, cmp.Or(err, deliveriesErr, heldErr)
+		return c, cmp.Or(err, deliveriesErr, heldErr, lockErr, backoffErr, maxBackoffErr, keepErr)
 	}
 	return d, nil
 }
@@ -72,7 +60,7 @@ func replayQueue(r *request) (*dialog, error) {
 		title: "Replay jobs", about: "Run the kept jobs again. Stop the queue's workers first.", back: to(name, queueURL(name)), submit: "Preview",
 		fields: []field{
 			{Name: "since", Label: "Jobs added since", Choices: []choice{{"time", "A time"}, {"start", "The oldest kept job"}}},
-			{Name: "time", Label: "Time", When: "since=time", Example: "-1h or 2026-01-31T13:00:00Z"},
+			{Name: "time", Label: "Time", When: "since=time", Example: "2h or 2026-01-31T13:00:00Z"},
 		},
 	}
 	d.plan = func() (*change, error) {
@@ -82,25 +70,60 @@ func replayQueue(r *request) (*dialog, error) {
 		if err = cmp.Or(malformed, err); err != nil {
 			return nil, err
 		}
-		plan, err := queues.PlanReplay(r.ctx, r.client, name, since)
-		if err = cmp.Or(err, groups.RequireEmpty(r.client, plan.Group, "replay")); err != nil {
-			return nil, err
-		} else if len(plan.Moves) == 0 {
-			return nil, invalid("queue %s has kept no job since then", name)
+		plan, err := queues.PlanReplay(r.ctx, r.client, name, since, false)
+		if err != nil {
+			return r.groupObstacle(err), err
 		}
+
+		c.warning = "This replays " + plan.Jobs() + ", including those that became dead letters."
+		if earlier := plan.Earlier(); earlier != "" {
+			c.warning += " It repeats " + earlier + "."
+		}
+		if warning := plan.Warning(); warning != "" {
+			c.warning += " " + sentence(warning)
+		}
+
 		t := newTable("", "Partition", "Start now", "New start", "New backlog")
 		for _, m := range firstPage(t, plan.Moves) {
-			t.add(text(digits(m.Partition)), knownOffset(m.From), knownOffset(m.To), number(count(m.End-m.To)))
+			t.add(text(digits(m.Partition)), knownOffset(m.From), knownOffset(m.To), number(upTo(m.End-m.To)))
 		}
-		c.warning, c.effect = "Every job from the new start on runs again, including those that became dead letters.", []block{t}
-		if plan.Earlier > 0 {
-			c.warning += " That repeats up to " + plural(plan.Earlier, "finished job") + " from before the time, because an older job is unfinished."
-		}
-		if len(plan.Trimmed) > 0 {
-			c.warning += " Some jobs since that time may already be deleted."
-		}
+		c.effect = []block{t}
 		c.apply = func() error { return plan.Apply(r.ctx, r.client) }
 		return c, nil
+	}
+	return d, nil
+}
+
+func replayLink(name string) link { return to("Replay", address("/queues/replay", "name", name)) }
+
+func deleteQueueLink(name string) link {
+	return to("Delete queue", address("/queues/delete", "name", name)).as(danger)
+}
+
+func deleteQueue(r *request) (*dialog, error) {
+	name := r.get("name")
+	d := &dialog{
+		title: "Delete queue", about: "Stop the queue's producers and workers first.", back: to(name, queueURL(name)), submit: "Preview",
+		fields: []field{{Name: "force", Label: "Delete it even if it has unfinished jobs, pending dead letters or other readers", Type: checkbox}},
+	}
+	d.plan = func() (*change, error) {
+		force := r.has("force")
+		loss, err := queues.PlanDelete(r.ctx, r.client, name, force)
+		if err != nil {
+			return r.groupObstacle(err), err
+		}
+
+		c := &change{
+			warning: "This deletes queue " + name + ": " + loss.Summary() + ".", typed: name, done: "Deleted queue " + name + ".", next: "/queues",
+			apply: func() error { return queues.Delete(r.ctx, r.client, name, force) },
+		}
+		if len(loss.Tiered) > 0 {
+			c.adviseUndo(r, objects.DeletedTopic, loss.Tiered...)
+		}
+		if warning := loss.Warning(); warning != "" {
+			c.effect = []block{notice{Tone: warn, Text: sentence(warning)}}
+		}
+		return c, unchanged(r, c, "queue", loss.TopicID()+" "+loss.Summary())
 	}
 	return d, nil
 }

@@ -57,7 +57,7 @@ func queueList(r *request) (*page, error) {
 			state.Badges = append(state.Badges, badge{"Stuck", bad})
 		}
 		t.add(linked(q.Name, queueURL(q.Name)), state, letters, number(count(total.InFlight)),
-			number(optional(q.PendingDeadLetters, count)), trend(optional(q.Lag, count), lagSeries(report, q.Name)))
+			number(optional(q.PendingDeadLetters, count)), trend(optional(q.Lag, upTo), lagSeries(report, q.Name)))
 	}
 	p.warnIfPartial(report)
 	return p.add(t), nil
@@ -81,9 +81,12 @@ func queueDetail(r *request) (*page, error) {
 		to("Members and offsets", groupURL(g.Name)), to("Settings", address("/groups/settings", "name", g.Name)),
 	}}
 	if slices.Contains(g.Topics(), g.Name) {
-		p.Actions = append(p.Actions, r.changes(to("Replay", address("/queues/replay", "name", g.Name)))...)
+		p.Actions = append(p.Actions, r.changes(replayLink(g.Name))...)
 	}
-	t := newTable("Partitions", "Topic", "Partition", "Start offset", "Backlog", "In flight", "Redeliveries", "Dead-lettered")
+	if g.IsQueue() {
+		p.Actions = append(p.Actions, r.changes(deleteQueueLink(g.Name))...)
+	}
+	t := newTable("Partitions", "Topic", "Partition", "Start offset", "Backlog", "In flight", "Redeliveries", "Dead-lettered", "Counted since")
 	t.Empty = empty{"No partitions", "No consumer of this group has fetched records yet."}
 	for _, l := range paginate(r, t, g.Partitions) {
 		var live activity.QueuePartition
@@ -92,8 +95,12 @@ func queueDetail(r *request) (*page, error) {
 				live = q
 			}
 		}
-		t.add(lagTopicCell(l), number(digits(l.Partition)), unreadCell(l), lagCell(l, g.Lag), number(count(live.InFlight)),
-			number(count(live.Redeliveries)), number(count(live.DeadLetters)))
+		backlog := lagCell(l, g.Lag)
+		if l.End >= 0 {
+			backlog.Text = upTo(l.Lag)
+		}
+		row := []cell{lagTopicCell(l), number(digits(l.Partition)), unreadCell(l), backlog, number(count(live.InFlight))}
+		t.add(append(row, countCells(live)...)...)
 	}
 	total := queueTotal(report, g.Name)
 	topic, err := deadLetterTopic(r)
@@ -105,12 +112,12 @@ func queueDetail(r *request) (*page, error) {
 		rate.Value, rate.Note = recordRate(g.Progress.Consumed), "finished, and "+recordRate(g.Progress.Produced)+" added"
 	}
 	p.add(problemNotices(g)...).add(stats{
-		{Label: "Backlog", Value: count(g.Lag), Note: noun(g.Lag, "unfinished record")},
+		{Label: "Backlog", Value: upTo(g.Lag), Note: noun(g.Lag, "unfinished record")},
 		{Label: "In flight", Value: count(total.InFlight), Note: "with " + plural(len(g.Members), "consumer")},
 		{Label: "Oldest unacknowledged", Value: duration(total.OldestMs)},
 		rate, letters.stat(),
 	}, columns{
-		newChart("Backlog", r.slot(), compact, series{"Records", lagSeries(report, g.Name)}),
+		newChart("Backlog", r.slot(), compact, series{"Offsets", lagSeries(report, g.Name)}),
 		newChart("Jobs", r.slot(), recordRate, series{"Added", report.Coverage.Only(g.Progress.ProducedSeries)},
 			series{"Finished", report.Coverage.Only(g.Progress.ConsumedSeries)}),
 	}, t, inFlight(r, g, report))
@@ -119,6 +126,19 @@ func queueDetail(r *request) (*page, error) {
 	}
 	p.Actions = append(p.Actions, r.changes(to("Redrive", address("/queues/redrive", "name", g.Name)).as(primary))...)
 	return p.add(latestLetters(r, letters)), nil
+}
+
+// countCells returns a partition's counts and when they began. Only its leader has them, from when it opens the partition.
+func countCells(p activity.QueuePartition) []cell {
+	if p.Group == "" {
+		return []cell{number(absent), number(absent), number(absent)}
+	}
+
+	since := "its leader's start"
+	if p.CountedMs > 0 {
+		since = duration(p.CountedMs) + " ago"
+	}
+	return []cell{number(count(p.Redeliveries)), number(count(p.DeadLetters)), number(since)}
 }
 
 func problemNotices(g *groups.Detail) (notices []block) {

@@ -102,6 +102,7 @@ func dialogs(records, transactions func(handler) handler) map[string]handler {
 		"/mirrors/delete":                     serveDialog(switchMirror),
 		"/queues/create":                      serveDialog(createQueue),
 		"/queues/replay":                      serveDialog(replayQueue),
+		"/queues/delete":                      serveDialog(deleteQueue),
 		"/groups/seek":                        serveDialog(seekGroup),
 		"/groups/delete-offsets":              serveDialog(deleteOffsets),
 		"/groups/remove-members":              serveDialog(removeMembers),

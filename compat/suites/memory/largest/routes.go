@@ -91,7 +91,7 @@ var Routes = map[string]Route{
 	"/mirrors/promote": takesForm, "/topics/{topic}/reassign": takesForm, "/topics/{topic}/cancel-reassignment": takesForm,
 	"/topics/{topic}/replicas": takesLargeForm, "/schemas/register": takesLargeForm,
 	"/mirrors/pause": takesForm, "/mirrors/resume": takesForm, "/mirrors/delete": takesForm, "/queues/create": takesForm, "/object-storage": {},
-	"/schemas/compatibility": takesForm, "/schemas/delete": takesForm, "/queues/replay": takesForm,
+	"/schemas/compatibility": takesForm, "/schemas/delete": takesForm, "/queues/replay": takesForm, "/queues/delete": takesForm,
 
 	"GET /": inRegistry, "POST /": toRegistry, "GET /v1/metadata/id": inRegistry, "GET /v1/metadata/version": inRegistry,
 	"GET /schemas/types": inRegistry, "GET /schemas": inRegistry, "GET /schemas/ids/{id}": inRegistry,
