@@ -34,6 +34,7 @@ func (r *replicated) facts(request *handover) *leadership.Facts {
 		Ready:            r.g.Role().Ready,
 		Offline:          r.p.log.Offline() != nil,
 		Stopping:         r.departure.wanted.Load(),
+		Refusing:         r.refusesClients(e.self),
 		Starving:         r.shortage.starving.Load(),
 		Starved:          r.isStarved() && r.g.CanResign(),
 		Blocked:          r.g.Blocked() != nil,
@@ -72,7 +73,7 @@ func (r *replicated) addReplicas(f *leadership.Facts) {
 			ID: id, Node: node, Leaving: leaving, Voter: slices.Contains(conf.Voters, id), Offline: !known || r.followers.get(id).unfit,
 			Match: p.Match, CaughtUp: r.isNear(id, &p), InSync: r.isInSync(id, &p), Active: p.Active,
 			Up: e.lives(node), Down: e.isDead(node), Stopping: e.isStopping(node), Rejoining: e.rejoining.holds(node, r),
-			Full: !r.hasRoom(node),
+			Full: !r.hasRoom(node), Refusing: r.refusesClients(node),
 		})
 	}
 	for _, m := range r.target {
@@ -100,6 +101,12 @@ func (r *replicated) tickLeadership() {
 	} else if d.Action != leadership.Stay {
 		r.e.inTurn(r)
 	}
+}
+
+// awaitsTransfer reports whether the passing of time alone may let the leader give way.
+func (r *replicated) awaitsTransfer() bool {
+	f := r.facts(nil)
+	return f.AwaitsPreferred() || f.AwaitsServing()
 }
 
 // useTurn decides again, because the facts may have changed during the wait. It reports whether a transfer has begun.

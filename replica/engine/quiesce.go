@@ -180,7 +180,7 @@ func (r *replicated) mayRest() bool {
 		node, ok := r.nodes[role.Leader]
 		return ok && r.e.leadsStill(r.p.id, node, kafkaproto.LeaderEpoch(role.Term))
 	}
-	if !role.Ready || !r.reported || r.g.Transferring() || r.facts(nil).AwaitsPreferred() { // only ticks end a failed transfer
+	if !role.Ready || !r.reported || r.g.Transferring() || r.awaitsTransfer() { // only ticks end a failed transfer
 		return false
 	}
 	all := true

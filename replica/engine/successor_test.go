@@ -22,6 +22,7 @@ type succession struct {
 	p        *Partition
 	e        *Engine
 	replicas []Replica // those of brokers 2 and 3
+	refusing []kafkaproto.NodeID
 
 	muted, starved atomic.Bool // broker 2 sends nothing, or gets no entries
 	chosen         atomic.Int32
@@ -56,6 +57,11 @@ func (f *fabric) transfers(n kafkaproto.NodeID, reason leadership.Reason) uint64
 	return maps.Collect(f.brokers[n-1].engine.Transfers())[string(reason)]
 }
 
+func (s *succession) refuse(n kafkaproto.NodeID) {
+	s.refusing = append(s.refusing, n)
+	s.e.SetRefusing(s.refusing)
+}
+
 // slowDown makes each sync of a broker take a second.
 func (s *succession) slowDown(n kafkaproto.NodeID) {
 	s.brokers[n-1].fs.(*vfs.ErrFS).Hook(func(op vfs.Op, _ string) error {
@@ -82,6 +88,7 @@ var flaws = map[string]func(*succession){
 	"down":      func(s *succession) { s.e.BrokerDown(2) },
 	"full":      func(s *succession) { s.e.BrokerFull(2, true) },
 	"rejoining": func(s *succession) { s.e.BrokerSlow(2) },
+	"refusing":  func(s *succession) { s.refuse(2) },
 	"offline": func(s *succession) {
 		s.muted.Store(true)
 		synctest.Wait()
@@ -117,6 +124,10 @@ var causes = map[string]struct {
 		s.hearFollowers()
 		s.e.PrepareStop()
 		s.e.HandOver(func(*Partition) bool { return false })
+	}},
+	"refuses_clients": {otherwise: 3, tolerates: []string{"rejoining"}, begin: func(s *succession) {
+		s.hearFollowers()
+		s.refuse(1)
 	}},
 	"write_blocked": {otherwise: 3, tolerates: []string{"rejoining"}, begin: func(s *succession) {
 		s.brokers[0].fs.(*vfs.ErrFS).SetBudget(0)
@@ -222,6 +233,21 @@ func TestFailedReturnWaitsBeforeItsRetry(t *testing.T) {
 			}
 			time.Sleep(returnTicks * tickEvery)
 		}
+	})
+}
+
+// The partition is idle throughout, so each change must wake it.
+func TestRefusingLeaderStaysUntilAnotherBrokerServes(t *testing.T) {
+	withSuccession(t, func(s *succession) {
+		s.e.SetRefusing([]kafkaproto.NodeID{1, 2, 3})
+		s.expect(0)
+
+		s.e.SetStopping([]kafkaproto.NodeID{3})
+		s.e.SetRefusing([]kafkaproto.NodeID{1, 2})
+		s.expect(0)
+
+		s.e.SetStopping(nil)
+		s.expect(3)
 	})
 }
 

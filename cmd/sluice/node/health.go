@@ -130,7 +130,7 @@ func (n *Node) readiness(behind func() string) admin.State {
 			Note: n.offsetsNote()},
 		{Name: "transactions", Problem: problem(n.broker.Txns.Unreadable()), Note: n.prepared.note()},
 		{Name: "data directory", Problem: problem(n.store.Err())},
-	}, n.declared.checks(), n.logins.checks())}
+	}, n.declared.checks(), n.logins.checks(), n.authorizerChecks())}
 }
 
 // problem is the text of a failed check, or "" if err is nil.

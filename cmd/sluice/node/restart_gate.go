@@ -87,6 +87,16 @@ func judge(restarting kafkaproto.NodeID, nodes []host.Result[standing]) (g gate)
 	return g
 }
 
+// excuseRefusals returns the responses as if no broker refused its clients for lack of an authorizer. The rolling restart that
+// turns it on is the remedy, so those brokers hold back only the restart of a broker that has one, and has taken their partitions.
+func excuseRefusals(nodes []host.Result[standing]) []host.Result[standing] {
+	for i := range nodes {
+		s := &nodes[i].Value
+		s.Unready = slices.DeleteFunc(s.Unready, func(check string) bool { return check == authorizerCheck })
+	}
+	return nodes
+}
+
 // withOwn adds this node to the responses of others.
 func (n *Node) withOwn(others []host.Result[standing], rehearsing bool) []host.Result[standing] {
 	own := host.Result[standing]{Node: n.controller.NodeID()}
@@ -102,7 +112,7 @@ func (n *Node) obstacles(ctx context.Context) []string {
 	controllers := awaitRehearsals(func() []host.Result[standing] {
 		return n.askNodes(ctx, everyNode, func(o *meta.Node) bool { return !o.IsBroker() })
 	})
-	g := judge(everyNode, n.withOwn(controllers, rehearsing))
+	g := judge(everyNode, excuseRefusals(n.withOwn(controllers, rehearsing)))
 	return append(g.own, g.reasons...)
 }
 
@@ -132,7 +142,11 @@ func (n *Node) restart(ctx context.Context, node kafkaproto.NodeID) (admin.Resta
 		s, responses = n.without(ctx, node)
 		return responses
 	})
-	g := judge(node, n.withOwn(others, rehearsing))
+	nodes := n.withOwn(others, rehearsing)
+	if registered.Authorizer == nil || !registered.IsBroker() {
+		nodes = excuseRefusals(nodes)
+	}
+	g := judge(node, nodes)
 	a := admin.Restart{Node: node, ACLs: img.ACLs().Len() > 0, Reasons: []string{}, Notes: []string{}}
 	because := func(list *[]string, is bool, format string, args ...any) {
 		if is {

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/web/admin"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -36,6 +37,18 @@ func (n *Node) groupsProblem(nodes authz.Nodes) (p health.Problem, found bool) {
 
 func (n *Node) authorizers() authz.Nodes {
 	return authz.Nodes{Image: n.controller.Image(), Self: n.controller.NodeID(), Static: n.o.Static}
+}
+
+// authorizerCheck names the check of /readyz that a broker fails while it refuses its clients.
+const authorizerCheck = "authorizer"
+
+func (n *Node) authorizerChecks() []admin.Check {
+	if !n.authorizers().RefusesClients() {
+		return nil
+	}
+
+	text := fmt.Sprintf("%v, so this broker refuses its clients: %s", authz.ErrUnenforced, authz.UnenforcedRemedy(config.AuthorizerKey))
+	return []admin.Check{{Name: authorizerCheck, Problem: text}}
 }
 
 // securityProblems reports where this node admits more than the other nodes, or more than it is meant to in the end.

@@ -124,7 +124,7 @@ func TestBrokerWithoutTheSettingServesNoRecords(t *testing.T) {
 			if responds() {
 				t.Fatal("the last broker serves anonymous clients")
 			}
-			s.Responds(last.HTTP(), "/readyz", http.StatusOK, "")
+			s.Responds(last.HTTP(), "/readyz", http.StatusServiceUnavailable, "[-] authorizer")
 		}
 		closed()
 

@@ -15,6 +15,7 @@
 //	L1  The first rule that applies and has a successor decides.
 //	L2  A successor is a voter that stays in the partition and is online, on a broker that is neither down nor stopping.
 //	L3  Only a leader that must leave chooses a successor that lags, because writes wait until that has caught up.
+//	    Only one that cannot stay at all chooses a broker that refuses clients, and only if no other is left.
 //	L4  Without a fault or a request, leadership only moves towards the front of the order of preference. So brokers that
 //	    disagree about Facts.Ranked cannot pass it back and forth.
 //

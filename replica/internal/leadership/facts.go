@@ -14,6 +14,8 @@ type Facts struct {
 	RequestedNodes []kafkaproto.NodeID
 	// Stopping means that this broker's shutdown has asked for a transfer.
 	Stopping bool
+	// Refusing means that this broker serves no ordinary client.
+	Refusing bool
 
 	// Starving means that uncommitted entries wait for a majority with free disk space.
 	Starving bool
@@ -76,6 +78,8 @@ type Replica struct {
 	Up, Down bool
 	// Stopping means that its broker is in controlled shutdown.
 	Stopping bool
+	// Refusing means that its broker serves no ordinary client.
+	Refusing bool
 	// Rejoining means that its broker has come back or was slow, and may have a backlog in other partitions.
 	Rejoining bool
 	// Full means that its disk has no space for this partition's records.

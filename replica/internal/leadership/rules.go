@@ -16,6 +16,7 @@ const (
 	Starved      Reason = "starved"
 	WriteBlocked Reason = "write_blocked"
 	Shutdown     Reason = "shutdown"
+	NoClients    Reason = "refuses_clients"
 	DiskFull     Reason = "disk_full"
 	DiskSlow     Reason = "disk_slow"
 	Reassignment Reason = "reassignment"
@@ -68,6 +69,9 @@ var rules = []rule{
 	// The broker is in controlled shutdown. Its transfer could not complete in the two cases above.
 	{reason: Shutdown, action: Transfer, successor: best,
 		applies: func(f *Facts) bool { return f.Stopping }},
+	// The broker replicates, but closes the connections of clients.
+	{reason: NoClients, action: Transfer, successor: bestServing,
+		applies: func(f *Facts) bool { return f.Refusing }},
 	// Clients would be rejected here, although the partition can continue. A new leader that starves waits to resign
 	// instead, because it would pass on entries that cannot commit, possibly to a leader that has just resigned.
 	{reason: DiskFull, action: Transfer, successor: bestWithSpace,

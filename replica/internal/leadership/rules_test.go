@@ -25,6 +25,7 @@ var causes = map[Reason]func(*Facts){
 	Election:     func(f *Facts) { f.Request = Election },
 	FailedLink:   func(f *Facts) { f.Request = FailedLink },
 	Shutdown:     func(f *Facts) { f.Stopping = true },
+	NoClients:    func(f *Facts) { f.Refusing = true },
 	Starved:      func(f *Facts) { f.Starved = true },
 	WriteBlocked: func(f *Facts) { f.Blocked = true },
 	DiskFull:     func(f *Facts) { f.Full = true },
@@ -41,7 +42,8 @@ func TestMostUrgentReasonDecides(t *testing.T) {
 
 	for _, want := range slices.Backward([]Decision{
 		{Yield, Offline, 2}, {Transfer, Election, 2}, {Transfer, FailedLink, 2}, {Resign, Starved, 0}, {Yield, WriteBlocked, 2},
-		{Transfer, Shutdown, 2}, {Transfer, DiskFull, 2}, {Transfer, DiskSlow, 2}, {Transfer, Reassignment, 2}, {Transfer, Preferred, 2},
+		{Transfer, Shutdown, 2}, {Transfer, NoClients, 2},
+		{Transfer, DiskFull, 2}, {Transfer, DiskSlow, 2}, {Transfer, Reassignment, 2}, {Transfer, Preferred, 2},
 	}) {
 		causes[want.Reason](f)
 		if got := Decide(f); got != want {
@@ -68,6 +70,7 @@ func TestRulesHoldBack(t *testing.T) {
 		{WriteBlocked, "while writes succeed", func(f *Facts) { f.Blocked = false }},
 		{WriteBlocked, "after a recent attempt", retryPending},
 		{Shutdown, "on a running broker", func(f *Facts) { f.Stopping = false }},
+		{NoClients, "on a broker that serves them", func(f *Facts) { f.Refusing = false }},
 		{DiskFull, "with free space", func(f *Facts) { f.Full = false }},
 		{DiskFull, "after a recent attempt", retryPending},
 		{DiskFull, "as a new leader that will resign", starveNewLeader},
@@ -136,7 +139,8 @@ func TestPreferredLeaderNeedsNoReplicas(t *testing.T) {
 }
 
 func TestObstacles(t *testing.T) {
-	mustLeave := []Reason{Offline, Shutdown, Reassignment}
+	cannotStay := []Reason{Offline, Shutdown, Reassignment}
+	mustLeave := slices.Concat(cannotStay, []Reason{NoClients})
 	disk := []Reason{WriteBlocked, DiskFull}
 	requests := []Reason{Election, FailedLink}
 	automatic := []Reason{DiskSlow, Preferred}
@@ -151,6 +155,7 @@ func TestObstacles(t *testing.T) {
 		"down":      {add: func(r *Replica) { r.Up, r.Down = false, true }},
 		"stopping":  {add: func(r *Replica) { r.Stopping = true }},
 		"full":      {func(r *Replica) { r.Full = true }, mustLeave},
+		"refusing":  {func(r *Replica) { r.Refusing = true }, cannotStay},
 		"lagging":   {func(r *Replica) { r.CaughtUp = false }, slices.Concat(mustLeave, disk)},
 		"silent":    {func(r *Replica) { r.Active = false }, slices.Concat(requests, automatic)},
 		"rejoining": {func(r *Replica) { r.Rejoining = true }, slices.Concat(mustLeave, disk, requests)},
@@ -178,6 +183,7 @@ func TestBestSuccessor(t *testing.T) {
 		"more entries":        {func(_ *Facts, _, other *Replica) { other.Match++ }, 3},
 		"ranked":              {func(f *Facts, _, other *Replica) { f.Ranked, other.Match = true, 11 }, 2},
 		"space before length": {func(_ *Facts, _, other *Replica) { other.Full, other.Match = true, 11 }, 2},
+		"clients before all":  {func(_ *Facts, a, b *Replica) { a.Refusing, b.CaughtUp, b.Match = true, false, 9 }, 3},
 		"both lag":            {func(_ *Facts, a, b *Replica) { a.CaughtUp, b.CaughtUp, a.Match = false, false, 9 }, 3},
 	} {
 		f := healthy()
@@ -244,6 +250,9 @@ func TestDecisionsKeepTheInvariants(t *testing.T) {
 			t.Fatalf("L2: %+v chooses %+v", d, r)
 		}
 		if !r.CaughtUp && slices.Contains([]Reason{Election, FailedLink, DiskSlow, Preferred}, d.Reason) {
+			t.Fatalf("L3: %+v chooses %+v", d, r)
+		}
+		if r.Refusing && !slices.Contains([]Reason{Offline, Shutdown, Reassignment}, d.Reason) {
 			t.Fatalf("L3: %+v chooses %+v", d, r)
 		}
 		if d.Reason == Preferred && int(d.Successor) > f.Position {

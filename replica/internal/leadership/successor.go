@@ -17,6 +17,7 @@ const (
 // A rule may tolerate these.
 const (
 	full obstacles = stopping << (iota + 1)
+	refusing
 	lagging
 	silent
 	unproven // its broker has not shown for long enough that it is up and keeps up
@@ -37,6 +38,7 @@ func (r *Replica) canLead(tolerated obstacles) bool {
 	note(down, r.Down)
 	note(stopping, r.Stopping)
 	note(full, r.Full)
+	note(refusing, r.Refusing)
 	note(lagging, !r.CaughtUp)
 	note(silent, !r.Active)
 	note(unproven, r.Rejoining || !r.Up)
@@ -64,7 +66,7 @@ func best(f *Facts) *Replica {
 		return r
 	}
 
-	for _, tolerated := range [...]obstacles{unproven, unproven | full | lagging} {
+	for _, tolerated := range [...]obstacles{unproven, unproven | full | lagging, unproven | full | lagging | refusing} {
 		var furthest *Replica
 		for i := range f.Replicas {
 			r := &f.Replicas[i]
@@ -79,9 +81,17 @@ func best(f *Facts) *Replica {
 	return nil
 }
 
+// bestServing keeps the leadership from circulating while all brokers refuse clients.
+func bestServing(f *Facts) *Replica {
+	if r := best(f); r != nil && !r.Refusing {
+		return r
+	}
+	return nil
+}
+
 // bestWithSpace keeps the leadership from circulating while all disks are full.
 func bestWithSpace(f *Facts) *Replica {
-	if r := best(f); r != nil && !r.Full {
+	if r := bestServing(f); r != nil && !r.Full {
 		return r
 	}
 	return nil
@@ -123,7 +133,7 @@ func (f *Facts) othersCanElect(spare int) bool {
 	running := 0
 	for i := range f.Replicas {
 		r := &f.Replicas[i]
-		if r.canLead(leaving|full|lagging|atOnce) && r.Up {
+		if r.canLead(leaving|full|refusing|lagging|atOnce) && r.Up {
 			running++
 		}
 	}
@@ -136,6 +146,11 @@ func (f *Facts) othersCanElect(spare int) bool {
 func (f *Facts) RequestedIsCatchingUp() bool {
 	r := f.firstRequested(atOnce | lagging)
 	return r != nil && r.InSync
+}
+
+// AwaitsServing reports whether a leader that refuses clients may get a successor with no event but the passing of time.
+func (f *Facts) AwaitsServing() bool {
+	return f.Refusing && first(f.Replicas, learner|stopping|full|lagging|atOnce) != nil
 }
 
 // AwaitsPreferred reports whether the leadership may return to a preferred replica with no event but the passing of time.

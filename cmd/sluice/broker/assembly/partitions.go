@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/features/heal"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -48,6 +49,7 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 		defer s.setUnconfirmed(false)
 	}
 	b.Engine.SetStopping(stoppingBrokers(img))
+	b.Engine.SetRefusing(authz.Nodes{Image: img, Self: b.Controller.NodeID(), Static: b.o.Config.Static()}.Refusing())
 	if layers := b.o.Config.Layers(); layers != s.layers || old.FeatureLevel() != img.FeatureLevel() {
 		s.layers = layers
 		b.applySettings()

@@ -192,7 +192,7 @@ var brokerFamilies = []Family{
 	{"sluice_metrics_partitions_left_out", Gauge, "1 when per-partition series are omitted because this broker leads more than sluice.metrics.partitions.", nil},
 
 	// Of a broker with peers; node is the other one.
-	{"sluice_leadership_transfers_total", Counter, "Times that a leader on this broker has begun to give way. The reason is offline, election, failed_link, shutdown, starved, write_blocked, write_hung, disk_full, disk_slow, reassignment or preferred.", []string{"reason"}},
+	{"sluice_leadership_transfers_total", Counter, "Times that a leader on this broker has begun to give way. The reason is offline, election, failed_link, shutdown, refuses_clients, starved, write_blocked, write_hung, disk_full, disk_slow, reassignment or preferred.", []string{"reason"}},
 	{"sluice_peer_up", Gauge, "1 while the peer is connected.", byNode},
 	{"sluice_peer_round_trip_seconds", Gauge, "The network's round trip to the peer: the shortest of the last seconds.", byNode},
 	{"sluice_peer_sent_bytes_total", Counter, "Bytes sent to the peer.", byNode},

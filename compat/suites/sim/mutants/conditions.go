@@ -16,6 +16,7 @@ var conditionMutants = slices.Concat(
 	withoutEach("the exception to starved", "!f.othersCanElect(0)", holdsBack),
 	withoutEach("write_blocked", "f.Blocked && !f.DiskRetryPending", holdsBack),
 	withoutEach("shutdown", "f.Stopping", holdsBack),
+	withoutEach("refuses_clients", "f.Refusing", holdsBack),
 	withoutEach("disk_full", "f.Full && !f.DiskRetryPending", holdsBack),
 	withoutEach("the exception to disk_full", "!f.Ready && f.Starving && f.othersCanElect(1)",
 		"TestFullLeaderTransfersUnlessItWillResign"),

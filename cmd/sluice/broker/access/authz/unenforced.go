@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // ErrUnenforced means that ACLs or blocks are stored, and nobody has chosen whether this node enforces them.
@@ -46,4 +48,33 @@ func (n Nodes) Exclude(principal acl.Principal) error {
 		return nil
 	}
 	return fmt.Errorf("%w on node %d, so it serves only the other nodes' super users: use another broker", ErrUnenforced, n.Self)
+}
+
+// RefusesClients reports whether this node is a broker that serves no ordinary client, because the ACLs are Unenforced.
+func (n Nodes) RefusesClients() bool {
+	return n.Unenforced() && !n.Static.IsDedicatedController() && !n.hasOnlySuperUsers(n.Image.Node(n.Self))
+}
+
+// Refusing returns the brokers that should lead no partition, because another node enforces the ACLs and they may refuse
+// their clients. A registration does not tell a missing setting from an empty one, so another broker counts with either.
+func (n Nodes) Refusing() []kafkaproto.NodeID {
+	if n.Image.ACLs().Len() == 0 {
+		return nil
+	}
+
+	var refusing []kafkaproto.NodeID
+	for _, node := range n.Image.Nodes() {
+		there := Nodes{Image: n.Image, Self: node.ID}
+		mayRefuse := node.IsBroker() && node.Authorizer == nil && there.enforcer() != nil && !there.hasOnlySuperUsers(node)
+		if mayRefuse && (node.ID != n.Self || n.Unenforced()) {
+			refusing = append(refusing, node.ID)
+		}
+	}
+	return refusing
+}
+
+// hasOnlySuperUsers reports whether every client of a node is anonymous, and so a super user, as while an open cluster is secured.
+func (n Nodes) hasOnlySuperUsers(node *meta.Node) bool {
+	mayAuthenticate := func(e meta.Endpoint) bool { return e.Protocol != "PLAINTEXT" }
+	return node != nil && !slices.ContainsFunc(node.Endpoints, mayAuthenticate) && n.trustsAnonymous(authn.Anonymous)
 }
