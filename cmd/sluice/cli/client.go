@@ -225,8 +225,14 @@ func (d *dialer) probe(ctx context.Context) (net.Conn, int, error) {
 	if len(handshakes) > 0 {
 		return nil, 0, failf(exitUnreachable, "%w with %s", errHandshake, strings.Join(handshakes, "; "))
 	}
-	return nil, 0, failf(exitUnreachable, "cannot connect to a broker at %s; "+
-		"start one with \"sluice serve\", or specify another with -b host:port", strings.Join(errs, "; "))
+	return nil, 0, &exitError{code: exitUnreachable, err: &noBrokerError{attempts: strings.Join(errs, "; ")}}
+}
+
+// noBrokerError means that no seed has accepted a connection.
+type noBrokerError struct{ attempts string }
+
+func (e *noBrokerError) Error() string {
+	return "cannot connect to a broker at " + e.attempts + `; start one with "sluice serve", or specify another with -b host:port`
 }
 
 // dial is the client's way to open a connection.

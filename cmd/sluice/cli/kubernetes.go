@@ -70,6 +70,10 @@ func (e *env) rollCommand() *cobra.Command {
 }
 
 func (e *env) roll(r *kube.Roll) error {
+	if _, err := e.reachPods(r.Release, r.Sets); err != nil { // The steps report it again, and know whether to retry.
+		e.warn("%v", err)
+	}
+
 	for last := ""; ; {
 		step, err := r.Step(e.ctx)
 		switch {
@@ -106,17 +110,20 @@ func refusalAsConflict(err error) error {
 }
 
 // checkNoBrokerIsLeftOut fails if the cluster has replicas on a broker that has no pod, as after kubectl scale.
-// The pods are current by now, so a failure to ask them, as with an outdated password, does not fail the upgrade.
+// The pods are current by now, so their rejection of this Job, as with an outdated password, does not fail the upgrade.
 func (e *env) checkNoBrokerIsLeftOut(r *kube.Roll) error {
 	if r.Revision == nil { // An earlier chart gives this Job no address and no login.
 		return nil
 	}
 
 	var v *clusterView
-	err := e.adminRetrying(func(ctx context.Context, c *client) (err error) {
+	err := e.askBrokers("every broker has a pod", func(ctx context.Context, c *client) (err error) {
 		v, err = viewCluster(ctx, c)
 		return err
 	})
+	if errors.Is(err, kube.ErrRefused) {
+		return refusalAsConflict(err)
+	}
 	if err != nil {
 		e.warn("failed to check that every broker has a pod: %v", err)
 		return nil
@@ -160,7 +167,12 @@ func (e *env) checkScaleCommand() *cobra.Command {
 
 // checkRevision compares a revision, which has the given numbers of nodes, with the running release.
 func (e *env) checkRevision(release kube.Release, brokerSet, controllerSet string, brokers, controllers int) error {
-	if err := release.CheckRevision(e.ctx, []string{brokerSet, controllerSet}); err != nil {
+	sets := []string{brokerSet, controllerSet}
+	contact, err := e.reachPods(release, sets)
+	if err != nil {
+		return err
+	}
+	if err := release.CheckRevision(e.ctx, sets, contact); err != nil {
 		return refusalAsConflict(err)
 	}
 
@@ -182,9 +194,9 @@ func (e *env) checkRevision(release kube.Release, brokerSet, controllerSet strin
 			`upgrade with --set replicas=%[3]d. Only if you have run "sluice cluster remove %[1]d", delete that claim instead`,
 			hasBrokers.Nodes-1, brokerSet, hasBrokers.Nodes)
 	}
-	return e.adminRetrying(func(ctx context.Context, c *client) error {
+	return refusalAsConflict(e.askBrokers("the removed brokers are drained", func(ctx context.Context, c *client) error {
 		return checkDrained(ctx, c, int32(brokers), int32(hasBrokers.Nodes))
-	})
+	}))
 }
 
 // checkDrained returns an error if the cluster depends on a broker with an id in [from, to), or may do so later.

@@ -17,8 +17,6 @@ import (
 	"github.com/sluicelog/sluice/compat/rigs/site"
 )
 
-const safeToRestart = "/api/v1/safe-to-restart"
-
 // awaitLeaders waits until exactly some brokers lead the partitions of orders, and checks that this lasts.
 func awaitLeaders(s *site.Site, want ...int32) {
 	s.T.Helper()

@@ -92,6 +92,10 @@ sasl:
   # A Secret whose key "password" holds that user's password, without double quotes or a trailing newline.
   existingSecret: ""
 
+# A new release needs this or logins. Every client that reaches the brokers then has full access, and not every network
+# plugin enforces networkPolicy. A release whose StatefulSet or volume claims exist does not need it.
+allowAnonymous: false
+
 # For a release whose clients keep running while it gets TLS and SASL. See "sluice docs security/running-cluster".
 securePort:
   # Applies tls and sasl to the new ports 9095 for Kafka and 8082 for the registry, which replace 9092 and 8081. Keep it set afterwards.

@@ -14,10 +14,16 @@ type ingressRule struct {
 	Ports []struct{ Port int }
 }
 
-// reach returns who reaches each port besides the release's own pods: "all", "namespace" or "listed".
+// admitsProbes reports whether a rule opens the monitoring port to the probes in Istio's ambient mode, and nothing else.
+func (r ingressRule) admitsProbes() bool {
+	const sources = `[{"ipBlock":{"cidr":"169.254.7.127/32"}} {"ipBlock":{"cidr":"fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128"}}]`
+	return fmt.Sprintf("%s", r.From) == sources && len(r.Ports) == 1 && r.Ports[0].Port == 9404
+}
+
+// reach returns who reaches each port besides the release's own pods and the probes: "all", "namespace" or "listed".
 func reach(rules []ingressRule) map[int]string {
 	ports := make(map[int]string)
-	for _, rule := range rules {
+	for _, rule := range slices.DeleteFunc(slices.Clone(rules), ingressRule.admitsProbes) {
 		who := "listed"
 		if len(rule.From) == 0 {
 			who = "all"
@@ -72,6 +78,9 @@ func TestChartNetworkPolicy(t *testing.T) {
 		rules := slices.Concat(m["NetworkPolicy/sluice"].Spec.Ingress, m["NetworkPolicy/sluice-logins"].Spec.Ingress)
 		if got := reach(rules); !maps.Equal(got, want) {
 			t.Errorf("with %q, the ports admit %v, want %v", values, got, want)
+		}
+		if !slices.ContainsFunc(m["NetworkPolicy/sluice"].Spec.Ingress, ingressRule.admitsProbes) {
+			t.Errorf("with %q, the policy blocks the probes of an ambient mesh", values)
 		}
 		if len(rules) == 0 || slices.ContainsFunc(rules, func(r ingressRule) bool { return len(r.From)+len(r.Ports) == 0 }) {
 			t.Errorf("with %q, the policy is missing or admits everything", values)

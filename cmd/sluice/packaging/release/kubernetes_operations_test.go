@@ -46,6 +46,9 @@ func TestKubernetesAddressChangeWithTLS(t *testing.T) {
 func (k *kubelet) installOnce(chart string, values ...string) {
 	if k.latest["sluice-0"] == nil {
 		args := []string{"install", "sluice", chart, `--set=image.repository=sluice,replicas=4,minReadySeconds=5,config.log\.retention\.hours=168`}
+		if chart == artifact(k.t, ".tgz") { // Earlier charts reject the value.
+			args = append(args, allowAnonymous)
+		}
 		k.finish(k.helm(append(args, values...)...), true)
 		k.latest["sluice-0"].host.roundTrip()
 	}

@@ -23,6 +23,8 @@ const (
 	brokerSet    = "/apis/apps/v1/namespaces/test/statefulsets/sluice"
 	formedRecord = namespaced + "/configmaps/sluice-formed"
 	quickPods    = "--set=image.repository=sluice,minReadySeconds=0"
+
+	allowAnonymous = "--set=allowAnonymous=true"
 )
 
 // TestKubernetesSafeguards tries what would lose or expose data. SLUICE_CHART_STEP selects steps.
@@ -60,7 +62,8 @@ func keepOwnPolicy(k *kubelet) {
 	}
 	install := func(succeeds bool, values ...string) {
 		k.t.Helper()
-		args := []string{"template", "sluice", artifact(k.t, ".tgz"), "--dry-run=server", "--take-ownership", quickPods, "--set=podLabels.team=data"}
+		args := []string{"template", "sluice", artifact(k.t, ".tgz"), "--dry-run=server", "--take-ownership", quickPods, allowAnonymous,
+			"--set=podLabels.team=data"}
 		if output := k.finish(k.helm(append(args, values...)...), succeeds); !succeeds {
 			contains(k.t, output, "NetworkPolicy own", "networkPolicy.enabled=false")
 		}
@@ -274,7 +277,7 @@ func emptySeeds(k *kubelet) {
 func rollBackTLS(k *kubelet) {
 	k.mayStopSeveral = false
 	k.createSecret("tls", tlsSecret(k.t, "*.test.svc.cluster.local").Data)
-	k.finish(k.helm("install", "sluice", artifact(k.t, ".tgz"), quickPods), true)
+	k.finish(k.helm("install", "sluice", artifact(k.t, ".tgz"), quickPods, allowAnonymous), true)
 	k.latest["sluice-0"].host.roundTrip()
 	k.finish(k.upgrade("sluice", withTLS, "--set=service.perBroker=true,peer.allowPlaintext=true"), true)
 	k.finish(k.upgrade("sluice", "--set=peer.allowPlaintext=false"), true)

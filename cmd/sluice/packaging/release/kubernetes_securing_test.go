@@ -201,7 +201,7 @@ func TestKubernetesSecuresARunningRelease(t *testing.T) {
 	write(t, s.dir+"/brokers.crt", certificate["ca.crt"])
 	s.createSecret("sluice-tls", certificate)
 	s.createSecret("sluice-admin", map[string]string{"password": "the password"})
-	s.finish(s.helm("install", "sluice", artifact(t, ".tgz"),
+	s.finish(s.helm("install", "sluice", artifact(t, ".tgz"), allowAnonymous,
 		"--set=image.repository=sluice,minReadySeconds=0,registry.enabled=true,registry.allowAnonymous=true"), true)
 	s.exec("sluice topic create orders -p3", "")
 	s.exec("sluice topic create payroll", "")

@@ -184,7 +184,7 @@ func growVolumes(k *kubelet) {
 func dedicatedControllers(k *kubelet) {
 	const name = "split-sluice"
 	pods := []string{name + "-0", name + "-controller-0", name + "-controller-1", name + "-controller-2"}
-	k.finish(k.helm("install", name, artifact(k.t, ".tgz"), "--set=image.repository=sluice,minReadySeconds=0,replicas=1,controllers.replicas=3"), true)
+	k.finish(k.helm("install", name, artifact(k.t, ".tgz"), quickPods, allowAnonymous, "--set=replicas=1,controllers.replicas=3"), true)
 	k.latest[pods[0]].host.roundTrip()
 	before := k.uids(pods...)
 	k.finish(k.upgrade(name, "--set=controllers.replicas=0"), false)

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,6 +36,8 @@ type Revision struct {
 	Choice string
 	// LacksAuthorizer means that its nodes have no authorizer.class.name, not even an empty one.
 	LacksAuthorizer bool
+	// IfNew is the reason to refuse it as a new release, or "". An existing release is not held to that.
+	IfNew string
 }
 
 // peerSecurity is one way in which two brokers can connect.
@@ -59,9 +62,10 @@ func OfHook(name string, getenv func(string) string) (Release, error) {
 	return r, nil
 }
 
-// CheckRevision returns ErrRefused if the revision would split the cluster, stop its nodes or cut off its clients.
+// CheckRevision returns ErrRefused if the revision would split the cluster, stop its nodes, cut off its clients,
+// or begin a release that is open to all.
 // The first of the StatefulSets is that of the brokers.
-func (r Release) CheckRevision(ctx context.Context, names []string) error {
+func (r Release) CheckRevision(ctx context.Context, names []string, contact Contact) error {
 	if r.Revision == nil {
 		return nil
 	}
@@ -74,21 +78,42 @@ func (r Release) CheckRevision(ctx context.Context, names []string) error {
 		if err := r.Revision.checkPeers(s); err != nil {
 			return err
 		}
-		if err := r.Revision.checkAuthorizer(ctx, s); err != nil {
-			return err
-		}
+	}
+
+	if err := r.Revision.checkAuthorizer(ctx, contact); err != nil {
+		return err
+	}
+	if err := r.checkNew(ctx, *r.Revision, names); err != nil {
+		return err
 	}
 	return r.checkPorts(ctx, *r.Revision, names[0])
 }
 
+// checkNew applies Revision.IfNew to a release that has neither a StatefulSet nor a volume claim.
+func (r Release) checkNew(ctx context.Context, next Revision, names []string) error {
+	if next.Rollback || next.IfNew == "" {
+		return nil
+	}
+
+	for _, name := range names {
+		if _, err := r.load(ctx, name); !hasStatus(err, http.StatusNotFound) {
+			return err // It is nil if the StatefulSet exists.
+		}
+		if claims, err := r.claims(ctx, name); err != nil || len(claims) > 0 {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: %s", ErrRefused, next.IfNew)
+}
+
 // checkAuthorizer refuses nodes that would reject their clients, and then their start, because of stored ACLs.
 // The first pod that responds decides. It needs no login, which a revision without SASL lacks.
-func (next Revision) checkAuthorizer(ctx context.Context, s statefulSet) error {
+func (next Revision) checkAuthorizer(ctx context.Context, contact Contact) error {
 	if !next.LacksAuthorizer {
 		return nil
 	}
 
-	for _, p := range s.pods {
+	for _, p := range contact.reached {
 		var answer struct{ ACLs bool }
 		_, body, err := probe(ctx, p, restartPath)
 		if err != nil || json.Unmarshal(body, &answer) != nil {
@@ -101,6 +126,10 @@ func (next Revision) checkAuthorizer(ctx context.Context, s statefulSet) error {
 		return fmt.Errorf("%w: the cluster has ACLs, and the brokers of that revision would have no authorizer; keep sasl.enabled=true. "+
 			`To allow every client everything, run "helm upgrade" with --set 'config.authorizer\.class\.name=', `+
 			"and remove that value when you turn logins on again", ErrRefused)
+	}
+
+	if contact.hasReadyPod() {
+		return Unconfirmed("the cluster has no ACLs, which brokers without an authorizer could not serve", cmp.Or(contact.Err(), ErrSilent))
 	}
 	return nil
 }

@@ -97,9 +97,13 @@ func TestSizeCountsClaimsWithoutAStatefulSet(t *testing.T) {
 	}
 }
 
-// podResponding returns a pod whose monitoring port has one response to every request.
+// podResponding returns a pod that is alive, and has one response to every other request.
 func podResponding(t *testing.T, status int, body string) pod {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, status) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/livez" {
+			http.Error(w, body, status)
+		}
+	}))
 	t.Cleanup(server.Close)
 	host, port, err := net.SplitHostPort(server.Listener.Addr().String())
 	if err != nil {
@@ -114,8 +118,35 @@ func podResponding(t *testing.T, status int, body string) pod {
 	return p
 }
 
+func asReady(p pod) pod {
+	p.Status.Conditions = []condition{{Type: "Ready", Status: "True"}}
+	return p
+}
+
+func TestHookWaitsForReadyPods(t *testing.T) {
+	down, silent, alive := podWith("a down"), podWith("a"), podResponding(t, http.StatusOK, "")
+	terminating := asReady(silent)
+	terminating.Metadata.DeletionTimestamp = "now"
+
+	for name, c := range map[string]struct {
+		pods  []pod
+		waits bool
+	}{
+		"no pod":                {},
+		"none runs":             {pods: []pod{down, terminating}},
+		"all respond":           {pods: []pod{asReady(alive), alive}},
+		"one on a dead node":    {pods: []pod{asReady(alive), silent}},
+		"a ready one is silent": {pods: []pod{asReady(alive), asReady(silent)}, waits: true},
+		"none responds":         {pods: []pod{silent, down}, waits: true},
+	} {
+		if err := reach(t.Context(), c.pods).Err(); errors.Is(err, ErrSilent) != c.waits {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestRevisionNeedsAnAuthorizerForStoredACLs(t *testing.T) {
-	down := podWith("a down")
+	down, silent := podWith("a down"), podWith("a")
 	starting := podResponding(t, http.StatusServiceUnavailable, "this broker is not serving")
 	with := podResponding(t, http.StatusConflict, `{"acls": true}`)
 	without := podResponding(t, http.StatusOK, `{"acls": false}`)
@@ -127,9 +158,15 @@ func TestRevisionNeedsAnAuthorizerForStoredACLs(t *testing.T) {
 		"ACLs":            {pods: []pod{down, starting, with}, lacks: true, refused: true},
 		"no ACLs":         {pods: []pod{without}, lacks: true},
 		"an authorizer":   {pods: []pod{with}},
-		"no pod responds": {pods: []pod{down, starting}, lacks: true},
+		"no pod responds": {pods: []pod{down, starting, silent}, lacks: true},
+
+		"a ready pod is silent":      {pods: []pod{down, asReady(silent)}, lacks: true, refused: true},
+		"a ready pod has no verdict": {pods: []pod{asReady(starting)}, lacks: true, refused: true},
+		"another pod responds":       {pods: []pod{asReady(silent), without}, lacks: true},
+		"a ready pod knows better":   {pods: []pod{without, asReady(with)}, lacks: true, refused: true},
+		"no response is needed":      {pods: []pod{asReady(silent)}},
 	} {
-		err := Revision{LacksAuthorizer: c.lacks}.checkAuthorizer(t.Context(), statefulSet{pods: c.pods})
+		err := Revision{LacksAuthorizer: c.lacks}.checkAuthorizer(t.Context(), reach(t.Context(), c.pods))
 		if errors.Is(err, ErrRefused) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -36,6 +36,13 @@ Who may reach the ports, as JSON:
 {{- merge $access (dict "closed" $closed "closes" $closes "choice" $choice) | toJson }}
 {{- end }}
 
+{{/* The refusal of a new release with these values, if there is one. Not every network plugin enforces a policy. */}}
+{{- define "sluice.ifNew" -}}
+{{- if not (or (include "sluice.login" .) .Values.allowAnonymous) -}}
+every client that reaches this new release could read and delete all topics: require logins with sasl.enabled or tls.clientAuth=required, or add --set allowAnonymous=true
+{{- end }}
+{{- end }}
+
 {{/* "true" if a label selector matches. It takes the selector and the labels. */}}
 {{- define "sluice.selects" -}}
 {{- $labels := last . }}

@@ -129,6 +129,16 @@
 {{- end }}
 {{- $controllers := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sluice.controllerName" .) }}
 {{- $brokers := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- /* Only a live cluster returns a list, even an empty one. Under helm template, the hook checks this. */}}
+{{- with and (not $brokers) (not $controllers) (include "sluice.ifNew" .) }}
+{{- $claims := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace "" }}
+{{- $isNew := not (empty $claims) }}
+{{- $own := printf "^data-(%s|%s)-[0-9]+$" (regexQuoteMeta $name) (include "sluice.controllerName" $ | regexQuoteMeta) }}
+{{- range $claims.items }}
+{{- if and (regexMatch $own .metadata.name) (not .metadata.deletionTimestamp) }}{{ $isNew = false }}{{ end }}
+{{- end }}
+{{- if $isNew }}{{ fail . }}{{ end }}
+{{- end }}
 {{- range $brokers | dig "spec" "template" "spec" "volumes" (lookup "v1" "Pod" .Release.Namespace (print $name "-0") | dig "spec" "volumes" list) }}
 {{- with and (eq .name "config") (lookup "v1" "ConfigMap" $.Release.Namespace .configMap.name | dig "data" "server.properties" "") }}
 {{- if and (contains "CONTROLLER:SSL" .) (not $.Values.tls.enabled) }}

@@ -45,8 +45,8 @@ subjects:
             {{- range include "sluice.stoppedPods" . | fromJson }}, --stopped={{ . }}{{ end }}
           {{- else }}
           args: [kubernetes, check-scale, {{ quote .Release.Name }}, {{ $name }}, {{ $controllers }},
-            --to={{ .Values.replicas }}, --controllers={{ .Values.controllers.replicas }}, --timeout=1m
-          {{- end }}
+            --to={{ .Values.replicas }}, --controllers={{ .Values.controllers.replicas }}
+          {{- end }}, --timeout=1m
             {{- range include "sluice.client" . | splitList "\n" }}, -X{{ . }}{{ end }}]
           env:
             - name: SLUICE_REVISION
@@ -77,6 +77,6 @@ subjects:
 {{- $previous := dict "tls" (and .Values.tls.enabled (not .Values.peer.allowPlaintext)) "secret" (.Values.peer.previousSecret | default $secret) }}
 {{- $access := include "sluice.access" . | fromJson }}
 {{- $authorizer := or .Values.sasl.enabled (hasKey (.Values.config | default dict) "authorizer.class.name") (contains "AUTHORIZER_CLASS_NAME" (toJson .Values.extraEnv)) }}
-{{- dict "rollback" $rollback "peers" (list $current $previous) "closes" $access.closes "choice" $access.choice "lacksAuthorizer" (not $authorizer) | toJson }}
+{{- dict "rollback" $rollback "peers" (list $current $previous) "closes" $access.closes "choice" $access.choice "lacksAuthorizer" (not $authorizer) "ifNew" (include "sluice.ifNew" .) | toJson }}
 {{- end }}
 {{- end }}

@@ -33,6 +33,9 @@ spec:
     - from: {{ toJson . }}
       ports: [{port: 9404}]
     {{- end }}
+    # Istio's ambient mode gives the kubelet's probes these sources, which no other machine can use.
+    - from: [{ipBlock: {cidr: 169.254.7.127/32}}, {ipBlock: {cidr: "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128"}}]
+      ports: [{port: 9404}]
     {{- if and .Values.external.enabled (ne .Values.external.type "PortForward") }}
     - ports: [{port: 9094}]
     {{- end }}
