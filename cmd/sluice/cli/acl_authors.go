@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -32,6 +33,11 @@ func (s *jobSelection) register(cmd *cobra.Command) {
 
 func (s *jobSelection) byName() bool   { return len(s.topics)+len(s.groups)+len(s.mirrors) > 0 }
 func (s *jobSelection) byAuthor() bool { return len(s.principals) > 0 || s.noAuthor }
+
+// onlyUnowned reports whether it names no author but the anonymous user. An empty result is then not due to a misspelled name.
+func (s *jobSelection) onlyUnowned() bool {
+	return !slices.ContainsFunc(s.principals, func(p string) bool { return typedPrincipal(p) != uses.AnonymousPrincipal })
+}
 
 func (s *jobSelection) matches(j authors.Job) bool {
 	names := map[authors.JobKind][]string{
@@ -127,6 +133,10 @@ func (e *env) takeOver(c *client, s *jobSelection, jobs []authors.Job, dryRun bo
 		if !slices.ContainsFunc(jobs, func(j authors.Job) bool { return j.Name == name }) {
 			return failf(exitNotFound, `nothing named %q matches; see "sluice acl authors"`, name)
 		}
+	}
+	if len(jobs) == 0 && s.onlyUnowned() {
+		e.say("there is nothing to take over")
+		return nil
 	}
 	if len(jobs) == 0 {
 		return failf(exitNotFound, `nothing matches; see "sluice acl authors"`)
