@@ -257,12 +257,16 @@ func TestFinalizationEndsClearText(t *testing.T) {
 
 	finalize(feature.Level12)
 	eventually(t, "the older node is up", func() bool { return events.events() == "up 2.1" })
+	if got, want := one.Security()[0], (PeerSecurity{Node: 2, Addr: older, ClearText: true, HasSecret: true}); got != want {
+		t.Errorf("the connection is reported as %+v", got)
+	}
 	if _, verdict := dialAsOldest(t, one, roleJoin); verdict != refusedNothing {
 		t.Fatalf("a join at level 12: %v", verdict)
 	}
 
 	finalize(feature.Level13)
 	eventually(t, "its connection has ended", func() bool { return len(ended) > 0 })
+	eventually(t, "it is no longer reported", func() bool { return !one.Security()[0].ClearText })
 	restarted := startNode(t, 1, &recorder{}, func(o *Options) {
 		o.Encrypt = true
 		o.RecordedLevel = feature.Level13

@@ -248,6 +248,8 @@ func (l *link) attempt(session context.Context) {
 	for _, other := range l.p.links {
 		other.settle(nil)
 	}
+	l.p.clearText.Store(!isEncrypted(conn))
+	l.p.hasSecret.Store(w.Secret)
 	l.p.setSession(session, end, w.Incarnation)
 	t.handler.PeerUp(l.p.id, w.Incarnation)
 	err = l.serve(session, conn)

@@ -29,6 +29,8 @@ type peer struct {
 	seed atomic.Pointer[string] // the entry of Options.Seeds to dial instead of Addr, or nil
 	// reached is where the last control connection led. It is set before the session.
 	reached atomic.Pointer[target]
+	// clearText and hasSecret describe that connection.
+	clearText, hasSecret atomic.Bool
 
 	running atomic.Int32 // links that have not ended
 

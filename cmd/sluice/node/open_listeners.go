@@ -16,7 +16,7 @@ func (h apiNode) OpenListeners() []uses.OpenListener {
 	if l := h.n.openHTTP; len(l.Addresses) > 0 {
 		all = append(all, l)
 	}
-	return all
+	return append(all, h.n.clearTextPeers()...)
 }
 
 func (c *clientListeners) unsecured() (all []uses.OpenListener) {

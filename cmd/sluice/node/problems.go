@@ -19,7 +19,7 @@ func (n *Node) problems() []health.Problem {
 	}
 	all := slices.Concat(n.parts.Problems(), n.connectionProblems(), n.diskProblems(), n.metadataProblems(), watch.problems(n.controller.Image()),
 		n.logins.problems(n.controller.NodeID(), n.controller.Image().FeatureLevel()), n.securityProblems(), n.sharedAddresses(),
-		n.broker.FailingRequests(), n.writes.problems(), n.zooKeeperProblems(), applyProblems(n.declared.unapplied()))
+		n.broker.FailingRequests(), n.writes.problems(), n.zooKeeperProblems(), applyProblems(n.declared.unapplied()), n.rejectedPeers())
 	for _, err := range []error{n.groups.Unreadable(), n.broker.Shares.Unreadable(), n.broker.Txns.Unreadable()} {
 		if err != nil {
 			all = append(all, health.Problem{
@@ -33,7 +33,7 @@ func (n *Node) problems() []health.Problem {
 
 // connectionProblems returns the problems of TLS and of the connections between nodes. It works as soon as peers are served.
 func (n *Node) connectionProblems() []health.Problem {
-	return health.Merge(append(n.keys.problems(n.controller.NodeID()), n.rehearsal.Load().problems()...))
+	return health.Merge(append(n.keys.problems(n.controller.NodeID(), n.o.Static.IsDedicatedController()), n.rehearsal.Load().problems()...))
 }
 
 // allProblems is the list of /readyz and /metrics. A readiness probe gets a recent one, so that no lock can delay it.

@@ -46,7 +46,7 @@ func TestClientsCAExpires(t *testing.T) {
 
 		operator.NoProblems() // No client has used the CA.
 		client.Sluice("topic list")
-		operator.Await(`warning: CA "CN=clients-ca" in the truststore of listener CLIENT on node 1 expires`, "cluster health")
+		operator.Await(`warning: CA "CN=clients-ca" in the truststore of listener CLIENT expires .*reported by broker 1`, "cluster health")
 
 		time.Sleep(20 * time.Second)
 		if client.Try("topic list --timeout 3s").Err() == nil {

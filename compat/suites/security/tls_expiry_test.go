@@ -45,7 +45,7 @@ func TestCertificateExpiresUnderOpenConnections(t *testing.T) {
 		install(expiring(time.Hour))
 		reloaded()
 		warned := s.Problem("certificate_expiring")
-		s.Expect(0, "warning: .* listener peer on node 3 expires", "cluster health")
+		s.Expect(0, `warning: .* listener .*peer.* expires .*\(reported by broker 3\)`, "cluster health")
 		restart("3", http.StatusOK, "")
 
 		install(expiring(3 * time.Second))

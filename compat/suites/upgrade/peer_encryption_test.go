@@ -118,6 +118,10 @@ func TestPeersEncryptAfterARollingUpgrade(t *testing.T) {
 			f.replace(b, binary, false)
 			allUpgraded := binary == current && i == len(f.Brokers)-1
 			write(fmt.Sprintf("round %d, broker %d", round+1, i+1), !allUpgraded)
+
+			if binary == current && i == 0 {
+				f.Await(`open: listener peer .* needs no TLS; latest clients: .*node-3@`, "cluster health")
+			}
 		}
 	}
 

@@ -115,6 +115,18 @@ const RestoreRunning = "restore_running"
 // UnreadExpiring is the kind of the warning that retention will delete a group's unread records. The group's pages show it too.
 const UnreadExpiring = "unread_expiring"
 
+// CertificateExpiring is the kind of a warning whose text leaves it to the report to name the brokers.
+const CertificateExpiring = "certificate_expiring"
+
+// PeerRejected returns the problem of a node that runs, but fails authentication with the others.
+func PeerRejected(node int32) Problem {
+	return Problem{
+		Kind: "peer_rejected", Severity: Error,
+		Text:   fmt.Sprintf("node %d is running, but the other nodes reject its peer secret, SASL credentials or certificate", node),
+		Remedy: fmt.Sprintf("give node %d the peer credentials of the other nodes, and then restart it", node),
+	}
+}
+
 // For replaces the text and the remedy if the kind has fewer readers. The topics and the group remain,
 // except as Kind.HidesNames says.
 func (p Problem) For(readers Readers) Problem {

@@ -54,6 +54,7 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *ops.Client, v *View) r
 		r.Notes = append(r.Notes, "open listeners, certificates, mirrors, object storage and the authors of views and queues are not "+
 			"checked without the Describe permission on the cluster")
 	}
+	r.noteRejected(v, all)
 	return all
 }
 
@@ -92,6 +93,9 @@ func (r *HealthReport) add(byBroker reported) {
 		}
 		if strings.HasPrefix(p.Kind, "remote_") {
 			s.Text = fmt.Sprintf("object storage on broker %s: %s", joinIDs(s.Brokers), s.Text)
+		}
+		if p.Kind == health.CertificateExpiring {
+			s.Text += " (reported by broker " + joinIDs(s.Brokers) + ")"
 		}
 		if p.Severity == health.Warning {
 			s.Text += "; " + p.Remedy

@@ -285,7 +285,7 @@ groups:
           and on (job, instance) ALERTS{alertstate="firing", alertname="SluiceDiskFull"})) > 0
           unless on (job) ALERTS{alertstate="firing", alertname="SluiceNoController"}
           unless on (job, kind) (
-          sluice_problems{kind=~"broker_fenced|controller_down"}
+          sluice_problems{kind=~"broker_fenced|controller_down|peer_rejected"}
           and on (job) ALERTS{alertstate="firing", alertname=~"Sluice(OfflinePartitions|UnderMinISR|BrokerDown|BrokerFenced|PeerUnreachable)"}
           or sluice_problems{kind=~"no_controller|leaderless|leader_unknown|remote_unusable|remote_backup_late"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceBrokerFenced"}
