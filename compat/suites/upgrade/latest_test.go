@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/rigs/cluster"
 	"github.com/sluicelog/sluice/compat/rigs/site"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // released returns the commits of RELEASED in the Makefile. Release 0.n is at index n-1.
@@ -79,17 +80,23 @@ func testRollingUpgrade(t *testing.T, n int) {
 			level := levelOf(t, previous)
 			f := startFleet(t, slices.Repeat([]string{previous}, brokers)...)
 			w, state := startWorkload(f), startLevel5State(f, previous)
+			groups := startQuietGroups(f)
 			for round, binary := range []string{current, previous, current} {
 				for i, b := range f.Brokers {
 					f.replace(b, binary, i == round%brokers)
 					w.checkpoint()
 					state.checkpoint()
+					groups.receive(busyPartition)
 					if round == 0 && i < brokers-1 && level < newest {
 						f.wantBlocked("broker 3 runs an older release")
 					}
 				}
+				groups.receive(firstWoken + int32(round))
 			}
 
+			if level < int(feature.Level14) {
+				groups.wantNoStarts()
+			}
 			if f.finalizeFrom(level); level < newest {
 				f.wantRollbackRejected(f.Brokers[0], previous)
 			}
@@ -97,6 +104,7 @@ func testRollingUpgrade(t *testing.T, n int) {
 			state.checkpoint()
 			w.finish()
 			state.finish()
+			groups.finish()
 			if brokers > 1 {
 				f.wantOrderOfNewProducers()
 			}
