@@ -26,9 +26,9 @@ type Clock struct {
 	image *os.File
 }
 
-// The linker leaves zeros between the program headers and the notes, in the first page of the executable segment.
+// The linker leaves zeros between the section headers and the notes, in the first page of the executable segment.
 const (
-	offsetAt = 0x800
+	offsetAt = 0xc00
 	shimAt   = offsetAt + 8
 )
 
