@@ -161,7 +161,7 @@ func decide(open []transaction, facts meta.MirrorFacts, req *mirrors.Request) (c
 			return nil, invalidf("%.260q has no open transaction in the mirrored topics", name)
 		}
 		if earlier, twice := decided[id]; twice && earlier != commits {
-			return nil, invalidf("%.260q is named by both --commit and --abort", name)
+			return nil, invalidf("%.260q is named both to commit and to abort", name)
 		}
 		if decided[id] = commits; commits {
 			commit = append(commit, id)
@@ -174,7 +174,7 @@ func decide(open []transaction, facts meta.MirrorFacts, req *mirrors.Request) (c
 		}
 	}
 	if slices.Sort(undecided); len(undecided) > 0 {
-		return nil, rejectf("these open transactions may be prepared: %s; decide each with --commit ID or --abort ID",
+		return nil, rejectf("these open transactions may be prepared: %s; name each as one to commit or to abort",
 			strings.Join(slices.Compact(undecided), ", "))
 	}
 	return commit, nil

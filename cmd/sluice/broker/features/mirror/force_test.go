@@ -21,7 +21,7 @@ func TestDecide(t *testing.T) {
 		{true, "pay", "", "may be prepared: producer 2"},
 		{true, "pay", "2", "[1] <nil>"},
 		{true, "2", "*", "[2] <nil>"},
-		{true, "pay", "1 *", "both --commit and --abort"},
+		{true, "pay", "1 *", "both to commit and to abort"},
 		{true, "pai", "*", "no open transaction"},
 		{false, "3", "", "no open transaction"},
 		{true, "*", "", "no open transaction"},

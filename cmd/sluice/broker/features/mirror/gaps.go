@@ -40,9 +40,9 @@ var kinds = map[kind]struct {
 	required bool // only a forced promotion passes it
 	routine  bool // it matters only to a promotion: nothing fails to copy
 }{
-	gapSource:        {remedy: "restore the connection, or use --force if the source is lost", required: true},
+	gapSource:        {remedy: "restore the connection, or force the promotion if the source is lost", required: true},
 	gapCluster:       {remedy: "check sluice cluster health and try again", required: true},
-	gapRecords:       {remedy: "correct the cause, or use --force", required: true},
+	gapRecords:       {remedy: "correct the cause, or force the promotion", required: true},
 	gapTopics:        {remedy: "correct the cause"},
 	gapTopicSettings: {remedy: "remove them on the source"},
 	gapACLs:          {remedy: "correct the cause, or run sluice mirror alter --acls=false"},
@@ -141,7 +141,7 @@ func recordGaps(o *observed) (all []mirrors.Gap) {
 		}
 	}
 	for _, t := range o.open {
-		add(t.Topic, "producer %d has an open transaction in the copy of %s; use --force if the source has ended it", t.Producer, t.partition())
+		add(t.Topic, "producer %d has an open transaction in the copy of %s; force the promotion if the source has ended it", t.Producer, t.partition())
 	}
 	return all
 }

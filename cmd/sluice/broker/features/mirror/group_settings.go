@@ -163,7 +163,7 @@ func (c *groupCopy) copySettings(ctx context.Context, g *sourceGroup, related bo
 	img = c.r.image.Load()
 	letters := img.GroupConfig(g.id)[config.DeadLetterTopicKey]
 	if related && letters != "" && img.Topic(letters) == nil && !c.r.o.Config.Broker().Share.DeadLetterAutoCreate {
-		return fmt.Errorf("its dead-letter topic %s does not exist here; add it to --topics, or create it", letters)
+		return fmt.Errorf("its dead-letter topic %s does not exist here; add it to the mirror's topics, or create it", letters)
 	}
 	return nil
 }

@@ -189,7 +189,7 @@ func (c *groupCopy) list(ctx context.Context, shards []int32) error {
 	}
 	groups, err := coverage.Groups(ctx, c.r.source.Client)
 	if coverage.IsGap(err) {
-		c.unlisted = fmt.Errorf("the source omits groups: %w; restore its brokers, or use --force", err)
+		c.unlisted = fmt.Errorf("the source omits groups: %w; restore its brokers, or force the promotion", err)
 	} else if err != nil {
 		return explain(err)
 	}

@@ -100,7 +100,7 @@ func (s source) checkCoordinators(ctx context.Context, m *meta.Mirror, before ma
 	after, err := s.coordinators(ctx, m)
 	for _, n := range slices.Sorted(maps.Keys(after)) {
 		if earlier, existed := before[n]; after[n].broker < 0 || existed && earlier != after[n] {
-			return fmt.Errorf("the source omits the groups of %s-%d, which has no stable leader; restore its brokers, or use --force", group.OffsetsTopic, n)
+			return fmt.Errorf("the source omits the groups of %s-%d, which has no stable leader; restore its brokers, or force the promotion", group.OffsetsTopic, n)
 		}
 	}
 	return err

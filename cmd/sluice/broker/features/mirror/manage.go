@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -198,9 +200,13 @@ func (s *Service) probe(ctx context.Context, m *meta.Mirror) error {
 		return invalidf("invalid source settings: %s", textOf(err))
 	}
 	defer client.Close()
+	if err := s.rejectHTTP(ctx, m); err != nil {
+		return err
+	}
+
 	remote, err := client.catalog(ctx, m, []string{})
 	if err != nil {
-		return err
+		return fmt.Errorf("%w (at %.300s)", err, wording.SomeOf(m.Source.Brokers))
 	}
 	if m.SourceCluster = remote.cluster; len(remote.cluster) > maxProducerName || remote.cluster == s.o.Controller.ClusterID() {
 		return invalidf("the source is this cluster, or has an unusable cluster id (%.40q)", remote.cluster)

@@ -51,13 +51,13 @@ func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Requ
 	case req.Force:
 		err = p.force(ctx, req)
 	case len(req.Commit)+len(req.Abort) > 0:
-		err = invalidf("--commit and --abort need --force")
+		err = invalidf("only a forced promotion can commit or abort transactions")
 	case m.PausedByPromotion:
 		err = p.takeOver(ctx)
 	case m.State == mirrors.Paused:
 		err = rejectf("mirror %s is paused; resume it first", m.Name)
 	case m.State == mirrors.Promoting:
-		err = rejectf("a forced promotion of mirror %s was interrupted; repeat it with --force", m.Name)
+		err = rejectf("a forced promotion of mirror %s was interrupted; force the promotion again", m.Name)
 	default:
 		err = p.planned(ctx)
 	}

@@ -62,7 +62,7 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror, maxAge time.D
 		}
 	}
 	if slices.Sort(names); len(names) == 0 {
-		found.fail(gapTopics, "", "", fmt.Errorf("the source shows no topic that matches %.200q; correct --topics, or the ACLs of the mirror's login", m.Pattern))
+		found.fail(gapTopics, "", "", fmt.Errorf("the source shows no topic that matches %.200q; correct that pattern, or the ACLs of the mirror's login", m.Pattern))
 	}
 	found = append(found, r.hiddenTopics(ctx, m, all, maxAge)...)
 	// A topic's ACLs come first. Otherwise a wildcard Allow would expose its records until its Deny arrives.
@@ -172,7 +172,7 @@ func (s *topicSync) plan(img *meta.Image, name string, overrides map[string]stri
 		return cmd, cmp.Or(s.r.require(s.m, acl.Create, acl.Topic(name)), s.authorizeSettings(cmd))
 	}
 	if link == nil || link.Mirror != s.m.Name {
-		return nil, errors.New("not copied, because a local topic has this name; delete that topic or narrow --topics")
+		return nil, errors.New("not copied, because a local topic has this name; delete that topic or narrow the mirror's topics")
 	}
 	cmd.LocalID, cmd.LocalVersion = local.ID, local.Version
 	switch _, err := s.source.topic(link); {
