@@ -33,7 +33,15 @@ func (e *env) aclCreateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return e.admin(func(ctx context.Context, c *client) error { return e.createACLs(ctx, c, bindings, form, f.dryRun) })
+			return e.admin(func(ctx context.Context, c *client) error {
+				if err := e.createACLs(ctx, c, bindings, form, f.dryRun); err != nil {
+					return err
+				}
+				for _, warning := range f.grant().Warnings() {
+					e.warn("%s", warning)
+				}
+				return nil
+			})
 		},
 	}
 	f.register(cmd, "client IP `address` or CIDR block (default: all)")
@@ -50,10 +58,14 @@ func (f *aclCreation) bindings() ([]acl.Binding, error) {
 	if len(f.principals) == 0 || len(f.resources) == 0 {
 		return nil, usagef("give --principal and a resource, such as --topic or --cluster")
 	}
+	return f.grant().Bindings()
+}
+
+func (f *aclCreation) grant() access.Grant {
 	return access.Grant{
 		Principals: f.principals, Hosts: f.hosts, Resources: f.resources, Operations: f.operations,
 		Deny: f.deny, Prefixed: f.prefixed, Producer: f.producer, Consumer: f.consumer, FromFlags: true,
-	}.Bindings()
+	}
 }
 
 func (e *env) createACLs(ctx context.Context, c *client, bindings []acl.Binding, form string, dryRun bool) error {
@@ -73,9 +85,6 @@ func (e *env) createACLs(ctx context.Context, c *client, bindings []acl.Binding,
 	}
 	for _, b := range created {
 		e.say("%s ACL: %s", verb, b)
-		if doubt := access.DoubtACL(b); doubt != "" {
-			e.warn("%s", doubt)
-		}
 	}
 	return cmp.Or(err, e.showACLs(form, created))
 }

@@ -66,17 +66,6 @@ func parseResource(args []string) (resource, error) {
 		suggest(args[0], []string{"topic", "broker", "group"}))
 }
 
-// known judges a key of the resource.
-func (r resource) known(name string) error {
-	if r.topic != "" {
-		return knownTopicKey(name)
-	}
-	if r.group != "" {
-		return nil // the broker rejects an unknown key and suggests the nearest one
-	}
-	return knownBrokerKey(name)
-}
-
 func (r resource) target() settings.Resource {
 	switch {
 	case r.topic != "":
@@ -96,11 +85,11 @@ func (e *env) completeResource(cmd *cobra.Command, args []string, part string) (
 	case args[0] == "group" && len(args) == 1:
 		return e.completeGroups(cmd, nil, part)
 	case args[0] == "group":
-		return keyNames(config.GroupKeys()), cobra.ShellCompDirectiveNoFileComp
+		return settings.KeyNames(config.GroupKeys()), cobra.ShellCompDirectiveNoFileComp
 	case args[0] == "topic" && len(args) == 1:
 		return e.completeTopics(cmd, nil, part)
 	case args[0] == "topic":
-		return keyNames(config.TopicKeys()), cobra.ShellCompDirectiveNoFileComp
+		return settings.KeyNames(config.TopicKeys()), cobra.ShellCompDirectiveNoFileComp
 	}
-	return keyNames(config.BrokerKeys()), cobra.ShellCompDirectiveNoFileComp
+	return settings.KeyNames(config.BrokerKeys()), cobra.ShellCompDirectiveNoFileComp
 }

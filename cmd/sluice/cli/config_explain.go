@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -67,7 +68,7 @@ func (e *env) configExplainCommand() *cobra.Command {
 }
 
 func allKeyNames() []string {
-	names := keyNames(slices.Concat(config.TopicKeys(), config.GroupKeys(), config.BrokerKeys()))
+	names := settings.KeyNames(slices.Concat(config.TopicKeys(), config.GroupKeys(), config.BrokerKeys()))
 	slices.Sort(names)
 	return slices.Compact(names)
 }

@@ -60,7 +60,7 @@ func settingRows(found []settingRow, r resource, all bool) ([]settingRow, error)
 	})
 	for _, key := range r.rest {
 		if !slices.ContainsFunc(rows, func(row settingRow) bool { return row.Name == key }) {
-			if err := r.known(key); err != nil {
+			if err := r.target().CheckKey(key); err != nil {
 				return nil, err
 			}
 			if r.target() == settings.Broker(-1) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
@@ -36,7 +37,7 @@ func (e *env) configSetCommand() *cobra.Command {
 				}
 			}
 			a.set = r.rest
-			changes, err := a.changes(r.target(), r.known)
+			changes, err := a.changes(r.target())
 			if err != nil {
 				return err
 			}
@@ -47,12 +48,15 @@ func (e *env) configSetCommand() *cobra.Command {
 	return cmd
 }
 
-// warnOfNoEffect warns of an accepted setting that will not do what it says.
-func (e *env) warnOfNoEffect(r settings.Resource, name, value string) {
-	if warning := r.NoEffect(name, value); warning != "" {
+// warnOfSettings warns of the accepted settings that will not do what they say.
+func (e *env) warnOfSettings(c *client, r settings.Resource, changes []kadm.AlterConfig) {
+	for _, warning := range cluster.SettingWarnings(e.ctx, c.service(), r, changes) {
 		e.warn("%s", warning)
-	} else if _, group, _ := r.Parts(); name == config.ShareFilterKey {
-		e.warnOfFilter(group, value) // A queue's topic has the name of its group.
+	}
+	for _, change := range changes {
+		if _, group, _ := r.Parts(); change.Name == config.ShareFilterKey && change.Op == kadm.SetConfig {
+			e.warnOfFilter(group, *change.Value) // A queue's topic has the name of its group.
+		}
 	}
 }
 
@@ -66,14 +70,6 @@ func (e *env) warnOfListedGroups(c *client, list string, exempt ...string) {
 // warnOfUnknownRacks warns of the racks in a value of sluice.leader.racks that no broker has.
 func (e *env) warnOfUnknownRacks(c *client, list string) {
 	if warning := settings.UnknownRacks(e.ctx, c.service(), list); warning != "" {
-		e.warn("%s", warning)
-	}
-}
-
-// warnOfKafkaThrottle warns of the brokers on which Kafka's throttle overrides a new sluice.balancer.bytes.per.second.
-func (e *env) warnOfKafkaThrottle(c *client, r settings.Resource) {
-	_, _, broker := r.Parts()
-	if warning := cluster.OverriddenCopyRate(e.ctx, c.service(), broker); warning != "" {
 		e.warn("%s", warning)
 	}
 }

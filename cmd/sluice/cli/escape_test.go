@@ -62,7 +62,7 @@ func TestCommandsEscapeUntrustedText(t *testing.T) {
 		data := t.TempDir()
 		f := startIn(t, data, "broker.rack="+oddText, "transaction.two.phase.commit.enable=true",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
-		f.ok("secret", "user", "create", "odd\u202e") // The broker rejects control characters in user names.
+		f.ok("secret", "user", "create", "odd\u202ename") // The broker rejects control characters in user names.
 		f.ok("", "topic", "create", "orders", "-c", "errors.deadletterqueue.group.enable=true")
 		f.ok("", "topic", "create", "view", "-c", "view.source=orders", "-c", "view.filter=key = '"+oddText+"'")
 		f.ok(oddText, "produce", "orders", "-D", "|", "-k", "k", "-H", oddText+"="+oddText)
@@ -81,7 +81,7 @@ func TestCommandsEscapeUntrustedText(t *testing.T) {
 			code  int
 		}{
 			{[]string{"user", "list"}, all, 0},
-			{[]string{"user", "delete", "odd\u202e", "--yes"}, "", 0},
+			{[]string{"user", "delete", "odd\u202ename", "--yes"}, "", 0},
 			{[]string{"acl", "create", "--principal", oddText, "--consumer", "--group", oddText}, all, 0},
 			{[]string{"acl", "list"}, all, 0},
 			{[]string{"acl", "explain", "--principal", oddText, "--group", oddText}, detailed, 0},

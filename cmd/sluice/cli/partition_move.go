@@ -51,6 +51,9 @@ after the command exits. Listing more or fewer brokers changes the replication f
 				for _, p := range details {
 					moves = append(moves, moveRow{Topic: p.Topic, Partition: p.Partition, From: some(p.Replicas), To: to}.Weighed(sizes))
 				}
+				if o.dryRun {
+					e.warnOfTargets(ctx, c, moves)
+				}
 				if err := e.carryOut(ctx, c, &o, moves); err != nil || o.dryRun {
 					return err
 				}
@@ -65,6 +68,19 @@ after the command exits. Listing more or fewer brokers changes the replication f
 	_ = cmd.RegisterFlagCompletionFunc("to", e.completeBrokers)
 	o.bind(cmd, "the replicas are in sync")
 	return cmd
+}
+
+// warnOfTargets adds the controller's check of the brokers to a dry run. Apache Kafka does not list a broker that is down.
+func (e *env) warnOfTargets(ctx context.Context, c *client, moves []moveRow) {
+	v, err := viewCluster(ctx, c)
+	if err != nil || !v.Sluice {
+		return
+	}
+	for _, m := range moves {
+		if err := reassign.CheckTarget(v.View, m); err != nil {
+			e.warn("the reassignment of %s would be rejected: %v", m.Name(), err)
+		}
+	}
 }
 
 // cancelMoves takes moves back. That there is none is no error: it may just have ended.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/ops/partitioning"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
@@ -36,8 +37,7 @@ type produceFlags struct {
 	maxBytes         int32
 	encode           encodeFlags
 	partitionerName  string
-	partitioner      partitioner
-	partitionerSet   bool
+	partitioner      partitioning.Partitioner
 
 	// These are for -J.
 	jsonLines                 bool
@@ -105,7 +105,7 @@ TOPIC replaces the topic of the lines, and must exist. After a failure, the comm
 	acceptSize(f.Lookup("max-message-bytes"))
 	_ = cmd.RegisterFlagCompletionFunc("compression", cobra.FixedCompletions(slices.Clone(codecNames),
 		cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("partitioner", cobra.FixedCompletions(partitionerNames(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("partitioner", cobra.FixedCompletions(partitioning.Names(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -155,8 +155,8 @@ func (o *produceFlags) options(e *env, topic string) ([]kgo.Opt, error) {
 	}
 	if o.partition >= 0 || strings.Contains(o.format, "%p") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	} else if o.partitioner.place != nil && o.partitioner.name != "java" { // That is the client's default, which this equals for records without a key.
-		opts = append(opts, kgo.RecordPartitioner(kgo.UniformBytesPartitioner(64<<10, true, true, o.partitioner.place)))
+	} else if o.partitioner.Place != nil && o.partitioner.Name != "java" { // That is the client's default, which this equals for records without a key.
+		opts = append(opts, kgo.RecordPartitioner(kgo.UniformBytesPartitioner(64<<10, true, true, o.partitioner.Place)))
 	}
 	return opts, nil
 }

@@ -212,13 +212,13 @@ func (in *jsonInput) place(r *kgo.Record, t *jsonTarget, number int64) error {
 		return failf(exitNotFound, "topic %s has no partition %d; add partitions, or choose them by key with -p -1", r.Topic, r.Partition)
 	case r.Partition >= 0:
 	case r.Key != nil:
-		if !t.sampled && t.partitions > 1 {
+		if !t.sampled {
 			t.sampled = true
 			if err := in.e.checkPartitioner(in.c, r.Topic, t.partitions, in.o); err != nil {
 				return err
 			}
 		}
-		r.Partition = int32(in.o.partitioner.place(r.Key, t.partitions))
+		r.Partition = int32(in.o.partitioner.Place(r.Key, t.partitions))
 	default:
 		r.Partition = int32(number / keylessRun % int64(t.partitions))
 	}

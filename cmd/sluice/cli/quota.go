@@ -81,6 +81,9 @@ func (e *env) quotaExplainCommand() *cobra.Command {
 			case !entity.IP.IsSet() && !entity.User.IsSet():
 				entity.User.Text = "ANONYMOUS"
 			}
+			if odd := quotas.CheckNames(entity); odd != nil {
+				e.warn("%v", odd)
+			}
 			return e.showQuotas(form, func(rules quotas.Rules) (rows []quotaRow) {
 				for kind, rule := range quota.Resolve(rules, entity) {
 					if rule != nil {

@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -35,9 +33,9 @@ IP addresses:
 			}
 			ops, err := quotas.ParseSettings(entity, settings)
 			if err != nil {
-				return err
+				return fmt.Errorf("%w; see \"sluice quota set --help\"", err)
 			}
-			if doubt := access.DoubtQuota(entity); doubt != "" {
+			if doubt := access.DoubtQuota(entity); doubt != "" && quotas.CheckNames(entity) == nil {
 				e.warn("%s", doubt)
 			}
 			return e.admin(func(_ context.Context, c *client) error { return e.alterQuotas(c, entity, ops) })
@@ -61,30 +59,18 @@ func (e *env) quotaDeleteCommand() *cobra.Command {
 				return err
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
-				rules, err := quotas.List(ctx, c.service())
+				plan, err := quotas.PlanRemoval(ctx, c.service(), entity, keys)
 				if err != nil {
 					return err
 				}
-				rule := rules.Quota(entity)
-				if rule == nil {
-					return failf(exitNotFound, "%s has no quotas", entity)
-				}
-				values := rule.Limits.Values()
-				if len(keys) == 0 {
-					keys = slices.Sorted(maps.Keys(values))
-				}
-				var ops []quotas.Op
 				var what []string
-				for _, key := range keys {
-					if values[key] == "" {
-						return failf(exitNotFound, "%s has no quota %q", entity, key)
-					}
-					ops, what = append(ops, quotas.Op{Key: key, Remove: true}), append(what, fmt.Sprintf("%s: %s=%s", entity, key, values[key]))
+				for _, edit := range plan.Edits {
+					what = append(what, fmt.Sprintf("%s: %s=%s", entity, edit.Key, plan.Values[edit.Key]))
 				}
 				if ok, err := e.confirm("delete quota", what, yes, dryRun); !ok {
 					return err
 				}
-				return e.alterQuotas(c, entity, ops)
+				return e.alterQuotas(c, entity, plan.Edits)
 			})
 		},
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -228,17 +227,12 @@ func (e *env) schemaDeleteCommand(url *string) *cobra.Command {
 				}
 			}
 			return e.withRegistry(*url, func(r *schemas.Registry) error {
-				numbers := []int{number}
-				if number == 0 {
-					if numbers, err = r.Numbers(e.ctx, subject, permanent); err != nil {
-						return err
-					}
-				}
-				v, err := r.Version(e.ctx, subject, append(numbers, schemas.Latest)[0])
-				what := fmt.Sprintf("subject %s with %s", subject, count(int64(len(numbers)), "version"))
-				if err = cmp.Or(err, v.CheckOwn()); err != nil {
+				versions, err := r.PlanDelete(e.ctx, subject, number, permanent)
+				if err != nil {
 					return err
-				} else if number != 0 {
+				}
+				what := fmt.Sprintf("subject %s with %s", subject, count(int64(len(versions)), "version"))
+				if v := versions[0]; number != 0 {
 					number, what = v.Number, fmt.Sprintf("%s (id %d)", v.Label(), v.ID)
 				}
 				if ok, err := e.confirm(verb, []string{what}, yes, dryRun); !ok {

@@ -62,6 +62,9 @@ func (e *env) schemaRegisterCommand(url *string) *cobra.Command {
 				return err
 			}
 			return e.withRegistry(*url, func(r *schemas.Registry) error {
+				if err := r.CheckName(e.ctx, args[0]); err != nil {
+					return err
+				}
 				if level = strings.ToUpper(level); level != "" {
 					if err := r.SetCompatibility(e.ctx, args[0], level); err != nil {
 						return err

@@ -9,11 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/loss"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
-	"github.com/sluicelog/sluice/controller/config"
 )
 
 // alterFlags are the changes that topic alter and config set share.
@@ -31,10 +29,13 @@ func (a *alterFlags) bind(cmd *cobra.Command) {
 	f.BoolVarP(&a.yes, "yes", "y", false, "skip the confirmation prompt for settings that delete records, and the delay of --unset")
 }
 
-// changes checks the flags and gives them as the protocol has them. known judges each key.
-func (a *alterFlags) changes(r settings.Resource, known func(string) error) ([]kadm.AlterConfig, error) {
+// changes checks the flags and gives them as the protocol has them.
+func (a *alterFlags) changes(r settings.Resource) ([]kadm.AlterConfig, error) {
 	var out []kadm.AlterConfig
 	for _, k := range a.unset {
+		if err := r.CheckKey(k); err != nil {
+			return nil, err
+		}
 		out = append(out, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
 	}
 	for _, group := range []struct {
@@ -50,7 +51,7 @@ func (a *alterFlags) changes(r settings.Resource, known func(string) error) ([]k
 			return nil, err
 		}
 		for _, p := range pairs {
-			if p[1], err = r.WithoutUnit(p[0], p[1]); err != nil {
+			if p[1], err = r.Parse(p[0], p[1]); err != nil {
 				return nil, err
 			}
 			out = append(out, kadm.AlterConfig{Op: group.op, Name: p[0], Value: &p[1]})
@@ -58,11 +59,6 @@ func (a *alterFlags) changes(r settings.Resource, known func(string) error) ([]k
 	}
 	if len(out) == 0 {
 		return nil, usagef("nothing to change: specify key=value or --unset KEY")
-	}
-	for _, c := range out {
-		if err := known(c.Name); err != nil {
-			return nil, err
-		}
 	}
 	return out, nil
 }
@@ -82,7 +78,7 @@ func (e *env) topicAlterCommand() *cobra.Command {
 			if i := slices.IndexFunc(args, func(arg string) bool { return strings.Contains(arg, "=") }); i >= 0 {
 				return usagef("%q is not a topic name; to change a setting, write --config %s", args[i], shellArg(args[i]))
 			}
-			changes, err := a.changes(settings.Topic(""), knownTopicKey)
+			changes, err := a.changes(settings.Topic(""))
 			if err != nil {
 				return err
 			}
@@ -122,13 +118,8 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 	_ = e.timed(func(ctx context.Context) error { // The change may be what repairs the cluster, so it does not depend on the check.
 		report := loss.Estimate(ctx, c.service(), r, changes)
 		lost, refusal = report.Lost, report.Refusal
-		if len(lost) == 0 || a.dryRun {
-			return nil
-		}
-
-		tiered = report.Tiered
-		if len(tiered) == 0 { // The check may have failed.
-			tiered = loss.Tiered(ctx, c.service(), r)
+		if !a.dryRun {
+			tiered = report.Tiered
 		}
 		return nil
 	})
@@ -170,21 +161,6 @@ func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, 
 	}
 	e.say("%s %s of %s", verb, count(int64(len(changes)), "setting"), r)
 	advise(tiered)
-	for _, change := range changes {
-		switch {
-		case change.Value == nil || change.Op == kadm.DeleteConfig:
-		case change.Name == config.AckedGroupsKey && change.Op != kadm.SubtractConfig:
-			e.warnOfListedGroups(c, *change.Value)
-		case change.Name == config.LeaderRacksKey && change.Op != kadm.SubtractConfig:
-			e.warnOfUnknownRacks(c, *change.Value)
-		case change.Name == cluster.CopyRateKey:
-			e.warnOfKafkaThrottle(c, r)
-		default:
-			e.warnOfNoEffect(r, change.Name, *change.Value)
-		}
-	}
-	for _, warning := range settings.Outranked(e.ctx, c.service(), r, changes) {
-		e.warn("%s", warning)
-	}
+	e.warnOfSettings(c, r, changes)
 	return nil
 }

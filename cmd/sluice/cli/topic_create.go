@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -58,10 +56,7 @@ func topicConfig(args []string) (map[string]string, error) {
 	}
 	values := make(map[string]string)
 	for _, p := range pairs {
-		if err := knownTopicKey(p[0]); err != nil {
-			return nil, err
-		}
-		if values[p[0]], err = settings.Topic("").WithoutUnit(p[0], p[1]); err != nil {
+		if values[p[0]], err = settings.Topic("").Parse(p[0], p[1]); err != nil {
 			return nil, err
 		}
 	}
@@ -94,11 +89,7 @@ func (e *env) topicCreate(o topicCreate, names []string) (err error) {
 		}
 		if len(made) > 0 {
 			e.warnOfFilter(spec.Config[config.ViewSource], spec.Config[config.ViewFilter])
-			e.warnOfListedGroups(c, spec.Config[config.AckedGroupsKey])
-			e.warnOfUnknownRacks(c, spec.Config[config.LeaderRacksKey])
-			for _, key := range slices.Sorted(maps.Keys(spec.Config)) {
-				e.warnOfNoEffect(settings.Topic(made[0].Name), key, spec.Config[key])
-			}
+			e.warnOfSettings(c, settings.Topic(made[0].Name), settings.Setters(spec.Config))
 		}
 		return errors.Join(append(errs, show(e, o.form, topicListing(), made))...)
 	})

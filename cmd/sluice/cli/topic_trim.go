@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
@@ -66,16 +67,16 @@ func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Posit
 	}
 
 	plan := slices.Concat(plans...)
-	var what, tiered []string
+	tiered := topics.TieredIn(plan)
+	var what []string
 	for _, t := range plan {
-		if t.To > t.From {
-			what = append(what, fmt.Sprintf("%s/%d: %s before offset %d", t.Topic, t.Partition, count(t.To-t.From, "record"), t.To))
-		}
-		if t.To > t.From && t.Tiered && !slices.Contains(tiered, t.Topic) {
-			tiered = append(tiered, t.Topic)
+		if t.Deleted() > 0 {
+			what = append(what, fmt.Sprintf("%s/%d: %s before offset %d", t.Topic, t.Partition, wording.UpTo(t.Deleted(), "record"), t.To))
 		}
 	}
-	e.warnOfUnuploaded(c, plan, tiered)
+	for _, warning := range topics.TrimWarnings(e.ctx, c.service(), plan) {
+		e.warn("%s", warning)
+	}
 	switch {
 	case o.dryRun:
 		e.say("nothing was changed (--dry-run)")
@@ -105,7 +106,7 @@ func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Posit
 			{head: "TOPIC", cell: func(t topics.Trim) string { return t.Topic }},
 			{head: "PARTITION", cell: func(t topics.Trim) string { return fmt.Sprint(t.Partition) }},
 			{head: "NEW-START", cell: func(t topics.Trim) string { return fmt.Sprint(t.To) }},
-			{head: "DELETED", cell: func(t topics.Trim) string { return fmt.Sprint(t.To - t.From) }},
+			{head: "DELETED", cell: func(t topics.Trim) string { return fmt.Sprint(t.Deleted()) }},
 			{head: "KEPT", cell: func(t topics.Trim) string { return fmt.Sprint(t.End - t.To) }},
 		},
 	}, plan)

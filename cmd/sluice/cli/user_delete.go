@@ -27,21 +27,13 @@ The views, acked retention, dead letters and mirrors that run as these users sto
 		RunE: func(_ *cobra.Command, args []string) error {
 			names := slices.Compact(slices.Sorted(slices.Values(args)))
 			return e.admin(func(ctx context.Context, c *client) error {
-				users, err := access.Users(ctx, c.service(), names...)
-				if err != nil {
-					return err
+				users, missing := access.FindUsers(ctx, c.service(), names...)
+				if len(users) == 0 {
+					return missing
 				}
 				var what []string
-				var missing error
-				for _, name := range names {
-					if i := len(what); i < len(users) && users[i].Name == name {
-						what = append(what, quoteText(name)+": "+users[i].Mechanisms())
-					} else {
-						missing = errors.Join(missing, failf(exitNotFound, "user %q does not exist", name))
-					}
-				}
-				if len(what) == 0 {
-					return missing
+				for _, user := range users {
+					what = append(what, quoteText(user.Name)+": "+user.Mechanisms())
 				}
 				e.warnOfStops(ctx, c, nil, names)
 				if ok, err := e.confirm("delete user", what, yes, dryRun); !ok {

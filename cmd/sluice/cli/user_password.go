@@ -64,9 +64,6 @@ func (e *env) passwordCommand(change *passwordChange, cmd *cobra.Command) *cobra
 		if err != nil {
 			return err
 		}
-		if strings.TrimSpace(password) != password {
-			return usagef("the new password starts or ends with white space; remove it")
-		}
 		change.Name, change.Password = args[0], password
 		if err := change.Validate(); err != nil {
 			return err

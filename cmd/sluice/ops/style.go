@@ -47,3 +47,11 @@ func (s Style) Name(name string) string {
 	}
 	return s.Quote(name)
 }
+
+// Command returns the end of a message that names a command, or "" for a front end that has its own controls.
+func (s Style) Command(text string) string {
+	if s.Advise == nil {
+		return ""
+	}
+	return "; " + text
+}

@@ -23,7 +23,7 @@ func TestPermissionsAndSessionsInBubble(t *testing.T) {
 		}
 		admin.post("/groups/seek?name=payroll-readers", "to=start", "topic=public").submit().want(200)
 		reader.logIn("reader", "one")
-		reader.await("/topics/public", "in-public")
+		reader.await("/topics/public?from=oldest", "in-public")
 		admin.await("/", "payroll-readers")
 		for _, path := range []string{"/", "/topics", "/groups", "/queues", "/topics/public/groups", "/transactions", "/topics/public/partitions"} {
 			reader.get(path).want(200).lacks("payroll")
@@ -59,7 +59,8 @@ func TestPermissionsAndSessionsInBubble(t *testing.T) {
 		reader.post("/queues/create", "name=mine").want(403)
 		reader.post("/security/quotas/edit", "user=reader", "quota=producer_byte_rate", "limit=1MB").want(403)
 		reader.get("/topics/public/delete").submit("typed=public").want(403)
-		reader.get("/topics/public/purge").submit("typed=public").want(403)
+		reader.get("/topics/public/purge").want(403, "Delete permission is missing")
+		reader.get("/topics/public").lacks("/purge")
 
 		admin.post("/security/acls/create", "principal=reader", "role=producer", "resource=payroll").submit().want(200)
 		reader.await("/topics/payroll/partitions", "High watermark")
@@ -69,7 +70,7 @@ func TestPermissionsAndSessionsInBubble(t *testing.T) {
 		reader.await("/topics/public", "Access denied")
 
 		admin.post("/security/acls/create", "principal=reader", "role=custom", "operation=All", "type=Topic", "resource=pub", "prefixed=on").submit().want(200)
-		reader.await("/topics/public", "in-public")
+		reader.await("/topics/public?from=oldest", "in-public")
 		reader.post("/topics-new", "name=pub-all", "settings=view.source=public\nview.filter=offset >= 0").want(200)
 		admin.await("/security/authors", "view pub-all of topic public", "User:reader", "Running")
 		admin.get("/security/acls?q=pub").follow("Delete").want(200, "This stops view pub-all")
@@ -79,7 +80,7 @@ func TestPermissionsAndSessionsInBubble(t *testing.T) {
 		reader.await("/topics/public", "Your session has ended").submit("user=reader", "password=one").want(403, "is blocked")
 		admin.await("/security/blocked", "reader").follow("Unblock").submit().want(200, "Unblocked user reader")
 		reader.logIn("reader", "one")
-		reader.await("/topics/public", "in-public")
+		reader.await("/topics/public?from=oldest", "in-public")
 
 		admin.post("/security/password?user=reader", "password=two", "repeated=two").want(200)
 		reader.await("/topics", "Use the credentials").lacks("OAuth")

@@ -38,7 +38,7 @@ func TestRemoveMembersInBubble(t *testing.T) {
 		stale.submit().want(409, "changed since the preview")
 
 		preview := s.get("/groups/remove-members?name=g").want(200, "dead")
-		preview.lacks("paused")
+		preview.lacks(">paused<")
 		preview.submit().want(200, "Removed 1 member", "paused")
 		s.get("/groups/detail?name=g").follow("Remove").want(200, "paused", "not silent").submit().want(200, "Removed 1 member", "No members")
 		c.Expect(0, "^t/0/0\n$", "group offsets g -o name")

@@ -54,7 +54,7 @@ func TestCreateAndPromoteMirror(t *testing.T) {
 	s.post("/mirrors/promote?name=old", "mode=force").want(200, "are lost").submit("typed=new").want(400, "Type old")
 	s.get("/mirrors/delete?name=old").want(409, "promote it first")
 
-	s.get("/topics/t/purge").want(409, "read-only until mirror old is promoted")
+	s.get("/topics/t/purge").want(403, "read-only until mirror old is promoted")
 	s.get("/topics/unrelated/purge").want(200, "permanently deletes")
 	b.open("/mirrors/pause?name=old")
 	b.inspect("mirror-pause")

@@ -29,7 +29,7 @@ func TestInFlightRecordsInBubble(t *testing.T) {
 		admin.post("/security/password", "name=reader", "password=one", "repeated=one").want(200)
 		admin.post("/security/acls/create", "principal=reader", "role=consumer", "resource=public", "group=workers").submit().want(200)
 		reader.logIn("reader", "one")
-		for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "60000"} {
+		for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "60s"} {
 			admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*site.Patience)
@@ -142,7 +142,7 @@ func TestCreateQueueLikeTheCLI(t *testing.T) {
 	b.open("/groups")
 	b.inspect("groups")
 	s.post("/queues/create", "name=tuned", "partitions=2", "key_order=on", "lock=45s", "deliveries=3", "backoff=1s", "max_backoff=1m", "held=4",
-		"delay_header=at", "keep_finished=1h", "settings=max.message.bytes=2000000").want(200, "Created queue tuned")
+		"delay_header=at", "keep_finished=1h", "settings=max.message.bytes=2MB").want(200, "Created queue tuned")
 
 	// The command rejects an existing queue whose settings differ from those that it would set.
 	for _, args := range []string{

@@ -144,7 +144,7 @@ func TestCompactedTopicInBubble(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, s := startSingle(t, "log.cleaner.backoff.ms=50")
 		client := c.Connect()
-		s.post("/topics-new", "name=t", "policy=compact", "settings=segment.ms=50\nmin.cleanable.dirty.ratio=0").want(200)
+		s.post("/topics-new", "name=t", "policy=compact", "settings=segment.ms=50ms\nmin.cleanable.dirty.ratio=0").want(200)
 		s.get("/topics/t").want(200, "Delete").lacks("Purge")
 		all := []*kgo.Record{{Topic: "t", Key: []byte("first"), Value: []byte("v")}}
 		for range 5000 {

@@ -1,12 +1,14 @@
 package access
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/aclwire"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/input"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -59,7 +61,8 @@ func (g Grant) validate() error {
 		return ops.Errorf(ops.Invalid, "an ACL needs a principal and a resource")
 	}
 	for _, principal := range g.Principals {
-		if err := checkPrincipal(principal); err != nil {
+		_, name, _ := strings.Cut(principal, ":")
+		if err := cmp.Or(checkPrincipal(principal), input.NewName("principal", name)); err != nil {
 			return err
 		}
 	}
@@ -69,12 +72,39 @@ func (g Grant) validate() error {
 		}
 	}
 	for _, r := range g.Resources {
+		if err := g.checkName(r); err != nil {
+			return err
+		}
 		if r.Name == acl.Wildcard && g.Prefixed || r.Name != acl.Wildcard && r.Type == acl.TypeTopic && strings.ContainsAny(r.Name, "*,") {
 			return ops.Errorf(ops.Invalid, "%q would match nothing: give %s, or '*' alone", r.Name,
 				g.term("one name per flag, a prefix with --prefixed", "one name, a prefix"))
 		}
 	}
 	return nil
+}
+
+// checkName accepts a prefix that ends in a space, which can be the middle of the name of a group.
+func (g Grant) checkName(r acl.Resource) error {
+	if g.Prefixed && r.Type != acl.TypeTopic {
+		return input.NewName("prefix", cmp.Or(strings.TrimRight(r.Name, " "), r.Name))
+	}
+	return input.NewName("resource", r.Name)
+}
+
+// Warnings explains why the ACLs of a valid grant may not be enough, or may apply to no client.
+func (g Grant) Warnings() (warnings []string) {
+	isGroup := func(r acl.Resource) bool { return r.Type == acl.TypeGroup }
+	if g.Consumer && !g.Deny && !slices.ContainsFunc(g.Resources, isGroup) {
+		warnings = append(warnings, "these ACLs cover no group; a consumer that joins a group or commits offsets also needs Read on that group")
+	}
+
+	bindings, _ := g.Bindings() // The caller has the error.
+	for _, b := range bindings {
+		if doubt := DoubtACL(b); doubt != "" && !slices.Contains(warnings, doubt) {
+			warnings = append(warnings, doubt)
+		}
+	}
+	return warnings
 }
 
 // checkPrincipal rejects a principal type that no login produces. A deny ACL for it would have no effect.

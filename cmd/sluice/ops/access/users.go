@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/input"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -123,12 +125,47 @@ type PasswordChange struct {
 	Iterations     int32    // 0 means the minimum, or unchanged
 }
 
-// Validate checks the password.
-func (p PasswordChange) Validate() error {
-	if p.Password == "" || len(p.Password) > MaxPasswordBytes || strings.Contains(p.Password, "\n") {
+// CheckPassword rejects a password that no login could send.
+func CheckPassword(password string) error {
+	if password == "" || len(password) > MaxPasswordBytes || strings.Contains(password, "\n") {
 		return ops.Errorf(ops.Invalid, "the new password must be one line of 1 to %d bytes", MaxPasswordBytes)
 	}
 	return nil
+}
+
+// CheckNewUser rejects the name of a new user or of its quota if no login is likely to have it.
+func CheckNewUser(name string) error {
+	if strings.HasPrefix(name, "User:") {
+		return ops.Errorf(ops.Invalid, "give the user name without the prefix \"User:\"")
+	}
+	return input.NewName("user", name)
+}
+
+// Validate checks the password, and the name of a new user.
+func (p PasswordChange) Validate() error {
+	if strings.TrimSpace(p.Password) != p.Password {
+		return ops.Errorf(ops.Invalid, "the new password starts or ends with white space; remove it")
+	}
+	if err := CheckPassword(p.Password); err != nil || !p.Create {
+		return err
+	}
+	return CheckNewUser(p.Name)
+}
+
+// FindUsers returns the named users that exist, and an error for those that do not.
+func FindUsers(ctx context.Context, c *ops.Client, names ...string) ([]User, error) {
+	users, err := Users(ctx, c, names...)
+	if err != nil {
+		return nil, err
+	}
+
+	var missing []error
+	for _, name := range names {
+		if !slices.ContainsFunc(users, func(u User) bool { return u.Name == name }) {
+			missing = append(missing, ops.Errorf(ops.NotFound, "user %q does not exist", name))
+		}
+	}
+	return users, errors.Join(missing...)
 }
 
 // SetPassword stores salted hashes of a password.

@@ -98,11 +98,14 @@ func Estimate(ctx context.Context, c *ops.Client, r settings.Resource, ops []kad
 	if deadline, ok := ctx.Deadline(); ok {
 		within = min(within, time.Until(deadline)/2)
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	bounded, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	report, err := Of(ctx, c, r, ops)
+	report, err := Of(bounded, c, r, ops)
 	if err != nil {
 		report.Lost = append(report.Lost, fmt.Sprintf("any records that the new settings do not retain (the check failed: %v)", err))
+	}
+	if len(report.Lost) > 0 && len(report.Tiered) == 0 { // The check may have failed.
+		report.Tiered = Tiered(ctx, c, r)
 	}
 	return report
 }

@@ -171,8 +171,7 @@ func (r risk) describe(topic, group string) string {
 	case untiering:
 		return "the records of " + topic + " that are only in object storage"
 	case size:
-		return fmt.Sprintf("the records of %s beyond retention.bytes=%d (%s; to free the space now, delete all records with "+
-			"sluice topic trim %[1]s --to end)", topic, r.limit, WholeSegments)
+		return fmt.Sprintf("the records of %s beyond retention.bytes=%d", topic, r.limit)
 	case age:
 		return fmt.Sprintf("the records of %s that are older than retention.ms=%d", topic, r.limit)
 	case skipping:

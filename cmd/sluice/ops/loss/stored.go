@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
@@ -29,8 +30,14 @@ func stored(ctx context.Context, c *ops.Client, byTopic map[string][]risk, group
 	for _, d := range details {
 		before := len(report.Lost)
 		for _, r := range byTopic[d.Name] {
-			if (r.cause != size || exceeds(d, r.limit)) && (r.cause != age || expired[d.Name]) {
-				report.Lost = append(report.Lost, r.describe(d.Name, group))
+			switch phrase := r.describe(d.Name, group); {
+			case r.cause == size && exceeds(d, r.limit):
+				remedy := c.Style.Command("to free the space now, delete all records with sluice topic trim " + d.Name + " --to end")
+				report.Lost = append(report.Lost, phrase+" ("+WholeSegments+remedy+")")
+			case r.cause == age && expired[d.Name] != 0:
+				report.Lost = append(report.Lost, phrase+describeExpiry(r.limit, expired[d.Name]))
+			case r.cause != size && r.cause != age:
+				report.Lost = append(report.Lost, phrase)
 			}
 		}
 		if len(report.Lost) > before && d.Tiered() {
@@ -57,13 +64,25 @@ func exceeds(d topics.Detail, limit int64) bool {
 	})
 }
 
-// expiring returns the topics that may have records older than their new retention.ms.
-func expiring(ctx context.Context, c *ops.Client, details []topics.Detail, byTopic map[string][]risk) (map[string]bool, error) {
-	expired, byLimit := make(map[string]bool), make(map[int64][]string)
+// uncounted stands for the expired records of a topic with an unavailable partition.
+const uncounted = -1
+
+// describeExpiry gives a retention with its unit, and the number of records that it deletes at once.
+func describeExpiry(retentionMs, records int64) string {
+	amount := "an unknown number"
+	if records != uncounted {
+		amount = wording.UpTo(records, "record")
+	}
+	return fmt.Sprintf(" (%s; %s now)", wording.ExactMillis(retentionMs), amount)
+}
+
+// expiring counts the offsets of each topic that are older than its new retention.ms.
+func expiring(ctx context.Context, c *ops.Client, details []topics.Detail, byTopic map[string][]risk) (map[string]int64, error) {
+	expired, byLimit := make(map[string]int64), make(map[int64][]string)
 	for _, d := range details {
 		for _, r := range byTopic[d.Name] {
 			if r.cause == age && d.Records == nil {
-				expired[d.Name] = true
+				expired[d.Name] = uncounted
 			} else if r.cause == age {
 				byLimit[r.limit] = append(byLimit[r.limit], d.Name)
 			}
@@ -76,7 +95,7 @@ func expiring(ctx context.Context, c *ops.Client, details []topics.Detail, byTop
 			return nil, err
 		}
 		for p, s := range spans {
-			expired[p.Topic] = expired[p.Topic] || s.From > s.Start
+			expired[p.Topic] += max(s.From-s.Start, 0)
 		}
 	}
 	return expired, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
@@ -37,9 +36,6 @@ func (p *planner) quotas(ctx context.Context) {
 func (p *planner) quota(ctx context.Context, c *ops.Client, l limit, current *quota.Rule) error {
 	base := Change{Action: update, Kind: "quota", Name: l.Entity.String()}
 	if current == nil {
-		if strings.HasPrefix(l.Entity.User.Text, "User:") {
-			return l.at.invalid("give the user name without the prefix \"User:\"")
-		}
 		base.Action, current = create, &quota.Rule{}
 	}
 	var edits []quotas.Op

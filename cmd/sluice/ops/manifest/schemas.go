@@ -96,6 +96,9 @@ func (p *planner) schemas(ctx context.Context) {
 				return s.at.invalid("subject %q has two compatibility levels", s.Subject)
 			}
 			registry, err := p.cluster.Registry()
+			if err == nil && s.ID == 0 { // An export keeps its names.
+				err = registry.CheckName(ctx, s.Subject)
+			}
 			if err == nil && s.level != "" && levels[s.Subject] == "" {
 				levels[s.Subject] = s.level
 				err = p.level(ctx, registry, s)
@@ -177,10 +180,10 @@ func (p *planner) version(ctx context.Context, r *schemas.Registry, s schema) (e
 // checkSchema rejects an invalid schema, and an incompatible one unless an earlier step changes its subject.
 func checkSchema(ctx context.Context, r *schemas.Registry, s schema, changed bool) error {
 	reasons, err := r.Check(ctx, s.Subject, s.Schema, false)
-	if err == nil && len(reasons) > 0 && !changed {
-		return ops.Errorf(ops.Conflict, "the schema is incompatible with subject %q: %s", s.Subject, strings.Join(reasons, "; "))
+	if err != nil || changed {
+		return err
 	}
-	return err
+	return schemas.Incompatible(s.Subject, reasons)
 }
 
 type schemaEntry struct {

@@ -25,8 +25,6 @@ func ParseEntity(args []string) (entity quota.Entity, rest []string, err error) 
 			return entity, nil, ops.Errorf(ops.Invalid, "%s is given twice", entityType)
 		case isDefault || value == "<default>": // as "quota list" prints it
 			part.Default = true
-		case entityType == quota.TypeUser && strings.HasPrefix(value, "User:"):
-			return entity, nil, ops.Errorf(ops.Invalid, "give the user name without the prefix \"User:\"")
 		case strings.Contains(value, ","+quota.TypeClientID+"="):
 			return entity, nil, ops.Errorf(ops.Invalid, "separate the user and the client id with a space")
 		default:
@@ -36,7 +34,7 @@ func ParseEntity(args []string) (entity quota.Entity, rest []string, err error) 
 		}
 	}
 	if entity.Check() != nil {
-		return entity, nil, ops.Errorf(ops.Invalid, "give user=NAME, client-id=NAME, both, or ip=ADDRESS; see \"sluice quota --help\"")
+		return entity, nil, ops.Errorf(ops.Invalid, "give user=NAME, client-id=NAME, both, or ip=ADDRESS")
 	}
 	return entity, rest, nil
 }
@@ -57,10 +55,10 @@ func ParseSettings(entity quota.Entity, args []string) (edits []Op, err error) {
 			value = float64(rate)
 		}
 		if err != nil {
-			return nil, ops.Errorf(ops.Invalid, "%q is not QUOTA=NUMBER; see \"sluice quota set --help\"", setting)
+			return nil, ops.Errorf(ops.Invalid, "%q is not QUOTA=NUMBER", setting)
 		}
 		if err := new(quota.Limits).Set(entity, key, new(Format(value))); err != nil {
-			return nil, ops.Errorf(ops.Invalid, "%s; see \"sluice quota set --help\"", *kafkaproto.Message(err))
+			return nil, ops.Errorf(ops.Invalid, "%s", *kafkaproto.Message(err))
 		}
 		edits = append(edits, Op{Key: key, Value: value})
 	}

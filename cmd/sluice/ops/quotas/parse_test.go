@@ -1,6 +1,7 @@
 package quotas
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 )
@@ -26,6 +27,7 @@ func TestQuotaArguments(t *testing.T) {
 		entity, rest, err := ParseEntity(strings.Fields(line))
 		if err == nil {
 			ops, err = ParseSettings(entity, rest)
+			err = cmp.Or(CheckNames(entity), err)
 		}
 		if err != nil && !strings.Contains(err.Error(), want) || err == nil && entity.String()+" "+Format(ops[0].Value) != want {
 			t.Errorf("%s: got %s, %v, %v; want %s", line, entity, ops, err, want)

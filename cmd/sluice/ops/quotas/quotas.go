@@ -72,6 +72,10 @@ func Validate(ctx context.Context, c *ops.Client, entity quota.Entity, ops []Op)
 }
 
 func alter(ctx context.Context, c *ops.Client, entity quota.Entity, edits []Op, dryRun bool) error {
+	if err := checkSettable(ctx, c, entity); err != nil {
+		return err
+	}
+
 	entry := kmsg.AlterClientQuotasRequestEntry{Ops: edits}
 	for entityType, name := range entity.Parts() {
 		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: entityType, Name: name})

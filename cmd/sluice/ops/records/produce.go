@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
 // InvalidRecordCauses lists the reasons for INVALID_RECORD, for when the broker's message is not known.
@@ -24,7 +25,7 @@ const PolicyCauses = "the topic is read-only, or a limit on producers or topics 
 
 // Delivery selects how ProduceAll sends.
 type Delivery struct {
-	// DryRun only checks that the topic and the partitions exist.
+	// DryRun only checks that the partitions exist, and that the topic accepts writes.
 	DryRun bool
 }
 
@@ -47,7 +48,7 @@ func ProduceAll(ctx context.Context, c *ops.Client, all []*kgo.Record, d Deliver
 		}
 	}
 	if d.DryRun {
-		return nil
+		return checkWritable(ctx, c, topic)
 	}
 	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.MetadataMinAge(250 * time.Millisecond), kgo.RecordPartitioner(partitioner{})}
 	var rejections Rejections
@@ -88,6 +89,14 @@ func ProduceAll(ctx context.Context, c *ops.Client, all []*kgo.Record, d Deliver
 		return err
 	}
 	return fmt.Errorf("%w; %s", err, outcomes(errs))
+}
+
+func checkWritable(ctx context.Context, c *ops.Client, topic string) error {
+	guard, err := topics.LoadGuard(ctx, c, topic)
+	if err != nil {
+		return err
+	}
+	return guard.Check(topics.Write)
 }
 
 // send returns the error of each record.

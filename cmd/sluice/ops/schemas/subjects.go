@@ -60,8 +60,8 @@ func (v Version) under(subject string) Version {
 	return v
 }
 
-// CheckOwn rejects the deletion of a version that belongs to another subject than the named one.
-func (v Version) CheckOwn() error {
+// checkOwn rejects the deletion of a version that belongs to another subject than the named one.
+func (v Version) checkOwn() error {
 	if v.Target == "" {
 		return nil
 	}
@@ -172,6 +172,10 @@ func (r *Registry) ByID(ctx context.Context, id int) (Version, error) {
 
 // Register adds a schema to a subject, or returns the version that already has it.
 func (r *Registry) Register(ctx context.Context, subject string, s Schema, normalize bool) (Version, error) {
+	if err := r.CheckName(ctx, subject); err != nil {
+		return Version{}, err
+	}
+
 	query := fmt.Sprint("?normalize=", normalize)
 	v, err := call[Version](ctx, r, http.MethodPost, subjectPath(subject)+"/versions"+query, s)
 	if err == nil && v.Number == 0 { // the response may hold the id alone
@@ -182,6 +186,10 @@ func (r *Registry) Register(ctx context.Context, subject string, s Schema, norma
 
 // Check returns the reasons why Register would reject a schema as incompatible.
 func (r *Registry) Check(ctx context.Context, subject string, s Schema, normalize bool) ([]string, error) {
+	if err := r.CheckName(ctx, subject); err != nil {
+		return nil, err
+	}
+
 	path := fmt.Sprint("/compatibility", subjectPath(subject), "/versions?verbose=true&normalize=", normalize)
 	result, err := call[sr.CheckCompatibilityResult](ctx, r, http.MethodPost, path, s)
 	switch {
@@ -209,8 +217,8 @@ func (r *Registry) Delete(ctx context.Context, subject string, number int, perma
 	return about(subject, err)
 }
 
-// CheckUnreferenced fails if another schema refers to one of the versions, which Delete would then reject.
-func (r *Registry) CheckUnreferenced(ctx context.Context, versions []Version) error {
+// checkUnreferenced fails if another schema refers to one of the versions, which Delete would then reject.
+func (r *Registry) checkUnreferenced(ctx context.Context, versions []Version) error {
 	for _, v := range versions {
 		ids, _ := get[[]int](ctx, r, versionPath(v.Subject, v.Number)+"/referencedby") // Delete has the last word.
 		for _, id := range ids {

@@ -97,8 +97,8 @@ func Outranked(ctx context.Context, c *ops.Client, r Resource, changes []kadm.Al
 				return change.Name == entry.Key && change.Value != nil && *change.Value != entry.MaybeValue()
 			}
 			if entry.Source == kmsg.ConfigSourceDynamicBrokerConfig && slices.ContainsFunc(changes, differs) {
-				warnings = append(warnings, fmt.Sprintf("broker %d keeps its own value of %s; to remove that, run: sluice config set broker %[1]d --unset %[2]s",
-					ids[i], entry.Key))
+				remedy := c.Style.Command(fmt.Sprintf("to remove that, run: sluice config set broker %d --unset %s", ids[i], entry.Key))
+				warnings = append(warnings, fmt.Sprintf("broker %d keeps its own value of %s%s", ids[i], entry.Key, remedy))
 			}
 		}
 	}

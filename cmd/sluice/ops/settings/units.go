@@ -69,14 +69,14 @@ func (r Resource) WithoutUnit(name, value string) (string, error) {
 	return strconv.FormatInt(n, 10), nil
 }
 
-// RequireUnit is WithoutUnit for a form, in which a duration or a size needs its unit. The values 0 and -1 need none.
+// RequireUnit is Parse for a form, in which a duration or a size needs its unit. The values 0 and -1 need none.
 func (r Resource) RequireUnit(name, value string) (string, error) {
 	if example := r.Example(name); example != "" {
 		if err := input.RequireUnit(name, value, example); err != nil {
 			return "", err
 		}
 	}
-	return r.WithoutUnit(name, value)
+	return r.Parse(name, value)
 }
 
 // Example returns a value with a unit for a setting that is a duration, a size or a rate. Otherwise it returns "".

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
@@ -34,11 +35,7 @@ func PlanTrim(ctx context.Context, c *ops.Client, topic string, partitions []int
 	if err != nil {
 		return nil, err
 	}
-	if d.ViewOf != "" || d.Policy == "compact" {
-		return nil, ops.Codef(ops.Conflict, kerr.PolicyViolation,
-			"topic %q cannot be trimmed: it is a view, or its cleanup.policy lacks delete", topic)
-	}
-	if err := d.requireUnprotected("trimmed"); err != nil {
+	if err := d.check(ctx, c, DeleteRecords); err != nil {
 		return nil, err
 	}
 	spans, err := offsets.Resolve(ctx, c, offsets.Query{Topics: []string{topic}, Partitions: partitions, Range: offsets.Range{From: to}})
@@ -55,6 +52,44 @@ func PlanTrim(ctx context.Context, c *ops.Client, topic string, partitions []int
 		plan = append(plan, Trim{Topic: topic, Partition: p.Number, From: s.Start, To: s.From, End: s.End, Tiered: d.Tiered()})
 	}
 	return plan, nil
+}
+
+// Deleted bounds the number of deleted records. Some of the offsets can be markers of transactions, or compacted away.
+func (t Trim) Deleted() int64 { return max(t.To-t.From, 0) }
+
+// TieredIn returns the tiered topics that lose records by a plan.
+func TieredIn(plan []Trim) (tiered []string) {
+	for _, t := range plan {
+		if t.Tiered && t.Deleted() > 0 && !slices.Contains(tiered, t.Topic) {
+			tiered = append(tiered, t.Topic)
+		}
+	}
+	return tiered
+}
+
+// TrimWarnings counts the records of tiered topics that a plan deletes before their upload.
+func TrimWarnings(ctx context.Context, c *ops.Client, plan []Trim) []string {
+	const lastUploaded = -5 // Kafka's timestamp for the last offset in object storage
+	tiered := TieredIn(plan)
+	if len(tiered) == 0 {
+		return nil
+	}
+
+	ctx, cancel := ops.Optional(ctx)
+	defer cancel()
+	uploaded, _ := c.Admin.ListOffsetsAfterMilli(ctx, lastUploaded, tiered...) // A restore lists the offsets in any case.
+
+	var lost int64
+	for _, t := range plan {
+		if last, known := uploaded.Lookup(t.Topic, t.Partition); known && last.Err == nil && t.Tiered {
+			lost += max(t.To-max(t.From, last.Offset+1), 0)
+		}
+	}
+	if lost == 0 {
+		return nil
+	}
+	return []string{"the trim includes " + wording.Count(lost, "record") +
+		" that the bucket does not have yet; no restore brings back what is deleted before its upload"}
 }
 
 // ApplyTrim deletes exactly the planned records. It can be repeated after a failure. Also with an error, it returns the

@@ -88,6 +88,9 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 	for _, lost := range request.Deletes {
 		w.Header().Add("Sluice-Deletes", strconv.QuoteToASCII(lost))
 	}
+	for _, warning := range request.Warnings {
+		w.Header().Add("Sluice-Warning", fmt.Sprintf("%+.500q", warning))
+	}
 	if request.Incomplete != nil {
 		w.Header().Set("Sluice-Incomplete", fmt.Sprintf("%+.500q", request.Incomplete.Error()))
 	}

@@ -37,7 +37,7 @@ func chosen[T fmt.Stringer](r *request, name string, values []T) (none T, err er
 }
 
 func (r *request) principal() string {
-	name := strings.TrimSpace(r.get("principal"))
+	name := r.get("principal")
 	if name != "" && !strings.Contains(name, ":") {
 		return "User:" + name
 	}
@@ -137,7 +137,17 @@ func createACLs(r *request) (*dialog, error) {
 			return nil, err
 		}
 		bindings, err := grant.Bindings()
+		if err != nil {
+			return nil, err
+		}
+		if err := access.MayCreateACLs(r.ctx, r.client); err != nil {
+			return nil, err
+		}
+
 		notices := append(unknownNames(r, &grant), deniedClients(r, bindings, nil)...)
+		for _, warning := range grant.Warnings() {
+			notices = append(notices, notice{Tone: warn, Text: sentence(warning)})
+		}
 		return &change{
 			warning: "These ACLs apply immediately, also to open connections. A Deny overrides every Allow.",
 			effect:  append(notices, aclTable(bindings...)), done: "Created " + plural(len(bindings), "ACL") + ".",
@@ -145,7 +155,7 @@ func createACLs(r *request) (*dialog, error) {
 				_, err := access.CreateACLs(r.ctx, r.client, bindings)
 				return err
 			},
-		}, err
+		}, nil
 	}}, nil
 }
 

@@ -56,7 +56,7 @@ func takeOver(r *request) (*dialog, error) {
 
 // stoppedWork lists what deleting ACLs or users would stop.
 func stoppedWork(r *request, bindings []acl.Binding, users ...string) []block {
-	if !r.console.o.ACLs || r.confirmed() {
+	if !r.console.o.ACLs {
 		return nil
 	}
 	return stopTable(access.WouldStop(r.ctx, r.client, bindings, users))

@@ -42,7 +42,8 @@ func blockUser(r *request) (*dialog, error) {
 		effect := append(nameNotices(user), deniedClients(r, []acl.Binding{user.Binding()}, nil)...)
 		return &change{
 			warning: "User " + user.Name + " loses all access immediately, also on open connections and sessions.",
-			effect:  append(effect, stopTable(user.Stops)...), done: "Blocked user " + user.Name + ".",
+			// A user who keeps creating tokens must not be able to delay the block.
+			details: append(effect, stopTable(user.Stops)...), done: "Blocked user " + user.Name + ".",
 			apply: func() error { return access.Block(r.ctx, r.client, r.get("name")) },
 		}, nil
 	}}, nil

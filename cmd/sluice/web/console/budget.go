@@ -14,7 +14,7 @@ import (
 // formLimit allows a large form only where it carries a record, a schema, or a position for every partition.
 func (r *request) formLimit() int64 {
 	switch path.Base(r.http.Pattern) {
-	case "produce", "register", "tail", "purge", "seek", "delete-offsets", "redrive", "discard", "replicas":
+	case "produce", "register", "tail", "purge", "trim", "seek", "delete-offsets", "redrive", "discard", "replicas":
 		return maxLargeFormBytes
 	}
 	return maxFormBytes

@@ -10,6 +10,7 @@ import (
 
 type form struct {
 	ID, URL, Submit, Cancel string
+	Back                    string // names the button that returns from a preview to its form
 	Style                   style
 	Fields                  []field
 }

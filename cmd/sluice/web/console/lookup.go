@@ -68,6 +68,9 @@ func lookUp(r *request) (*page, error) {
 	case len(found) > 0:
 		list.Rows[0].Open = true
 		list.Rows[0].Badges = append(list.Rows[0].Badges, badge{"latest", good})
+		if !r.has("header") {
+			p.add(tombstoneNotices(r, &found[0].Record)...)
+		}
 	default:
 		list.Empty = empty{"No such record", "Every partition was searched completely."}
 	}

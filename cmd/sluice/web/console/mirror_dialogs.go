@@ -80,7 +80,7 @@ func createMirror(r *request) (*dialog, error) {
 			}}
 		}
 		if !r.confirmed() {
-			c.effect, err = mirrorPreview(r, *req)
+			c.details, err = mirrorPreview(r, *req)
 		}
 		return c, err
 	}
@@ -88,17 +88,14 @@ func createMirror(r *request) (*dialog, error) {
 }
 
 func mirrorRequest(r *request) (*mirrors.Request, error) {
-	throttle, err := wording.ParseRate(cmp.Or(strings.TrimSpace(r.get("throttle")), "0"))
+	throttle, err := r.rate("throttle")
 	if err != nil {
-		return nil, invalid("invalid throttle %.40q: %v", r.get("throttle"), err)
-	}
-	if throttle < 0 {
-		return nil, invalid("the throttle cannot be negative")
+		return nil, err
 	}
 
 	source := &mirrors.Source{Brokers: strings.Fields(strings.ReplaceAll(r.get("from"), ",", " "))}
 	req := &mirrors.Request{
-		Action: mirrors.Create, Name: strings.TrimSpace(r.get("name")), Source: source, Throttle: &throttle, ACLs: new(r.has("acls")),
+		Action: mirrors.Create, Name: r.get("name"), Source: source, Throttle: &throttle, ACLs: new(r.has("acls")),
 	}
 	if r.has("topics") {
 		req.Topics = new(r.get("topics"))
@@ -179,7 +176,7 @@ func planPromotion(r *request) (*change, error) {
 		m, err := r.mirror(req)
 		if m.State != mirrors.Promoted {
 			if m.Name != "" {
-				c.effect = append([]block{mirrorStats(&m)}, findings(&m, "Gaps", notes, !req.Force)...)
+				c.details = append([]block{mirrorStats(&m)}, findings(&m, "Gaps", notes, !req.Force)...)
 			}
 			return cmp.Or(promotionError(&m, err), ops.Errorf(ops.Conflict, "the mirror is not promoted yet; confirm again"))
 		}
@@ -197,10 +194,13 @@ func planPromotion(r *request) (*change, error) {
 		c.obstacle = findings(&m, "Gaps", notes, false)
 		return c, promotionError(&m, err)
 	}
-	if err != nil {
-		c.warning += " Correct each gap and preview again, or accept it."
+	if m.State == mirrors.Promoted {
+		return nil, ops.Errorf(ops.Conflict, "mirror %s is already promoted; its topics are writable", m.Name)
 	}
-	c.effect = append([]block{mirrorStats(&m)}, findings(&m, "Gaps", notes, !req.Force)...)
+	if err != nil {
+		c.details = []block{notice{Tone: warn, Text: "Correct each gap and preview again, or accept it."}}
+	}
+	c.details = slices.Concat(c.details, []block{mirrorStats(&m)}, findings(&m, "Gaps", notes, !req.Force))
 	return c, nil
 }
 
@@ -224,7 +224,7 @@ func switchMirror(r *request) (*dialog, error) {
 	verb := strings.TrimSuffix(sentence(string(action)), ".")
 	return &dialog{title: verb + " mirror", back: r.mirrorLink(), plan: func() (*change, error) {
 		m, err := r.mirror(mirrors.Request{Action: mirrors.Describe, Name: r.get("name")})
-		c := &change{warning: mirrorWarnings[action], effect: []block{mirrorStats(&m)}, done: verb + "d mirror " + m.Name + ".", apply: func() error {
+		c := &change{warning: mirrorWarnings[action], details: []block{mirrorStats(&m)}, done: verb + "d mirror " + m.Name + ".", apply: func() error {
 			_, err := r.mirror(mirrors.Request{Action: action, Name: m.Name})
 			return err
 		}}
@@ -232,7 +232,7 @@ func switchMirror(r *request) (*dialog, error) {
 		case action == mirrors.Delete && m.PartitionCount > 0:
 			err = ops.Errorf(ops.Conflict, "mirror %s has topics; promote it first, or delete them", m.Name)
 		case action == mirrors.Delete:
-			c.effect, c.next = nil, "/mirrors"
+			c.details, c.next = nil, "/mirrors"
 		case m.State == mirrors.Promoted || m.State == mirrors.Promoting:
 			err = ops.Errorf(ops.Conflict, "mirror %s is %s and cannot copy again", m.Name, m.State)
 		}

@@ -59,18 +59,6 @@ func (r *request) mirror(req mirrors.Request) (mirrors.Status, error) {
 	return m, err
 }
 
-// notMirrored rejects a topic that a mirror writes. A user who may not describe mirrors learns that only from the broker.
-func notMirrored(r *request, topic string) error {
-	all, _ := mirrors.List(r.ctx, r.client)
-	for _, m := range slices.DeleteFunc(all, func(m mirrors.Status) bool { return m.PartitionCount == 0 }) {
-		m, _ = mirrors.Get(r.ctx, r.client, m.Name)
-		if slices.ContainsFunc(m.Partitions, func(p mirrors.Partition) bool { return p.Topic == topic }) {
-			return ops.Errorf(ops.Conflict, "topic %s is read-only until mirror %s is promoted", topic, m.Name)
-		}
-	}
-	return nil
-}
-
 // gapTable has a row for each gap. With boxes, the gaps that one name accepts share a row, which has a check box.
 func gapTable(t *table, gaps []mirrors.Gap, boxes bool) []block {
 	rows := map[string]int{}

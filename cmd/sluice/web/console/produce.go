@@ -1,7 +1,9 @@
 package console
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -9,8 +11,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/erasure"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/partitioning"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -58,25 +64,104 @@ func produce(r *request) (*dialog, error) {
 	key.Beside, value.Beside, headers.Beside = true, true, true
 	keyText := field{Name: "key", Label: "Key", Value: d.key, Mono: true, Example: "null"}
 	valueText := field{Name: "value", Label: "Value", Value: d.value, Type: textarea}
-	if _, err := r.client.Topics(r.ctx, r.topic()); err != nil { // Another registry does not know the user's permissions.
+	if err := r.require(r.topic(), topics.Write); err != nil { // Another registry does not know the user's permissions.
 		return nil, err
+	}
+	partition := field{Name: "partition", Label: "Partition", Type: numeric, Example: "Chosen by key"}
+	if r.has("source") {
+		partition.Example = r.get("source") + ", unless the key changes"
 	}
 	messages := slices.Concat(offerSchemas(r, d, schemas.Key, &keyText, &key), offerSchemas(r, d, schemas.Value, &valueText, &value))
 	fields := slices.Concat([]field{keyText, key, valueText, value}, messages, []field{
 		{Name: "headers", Label: "Headers", Value: d.headers, Type: textarea, Help: "One name=value per line."}, headers,
-		{Name: "partition", Label: "Partition", Value: r.get("source"), Type: numeric, Example: "Chosen by key"},
+		partition,
+		{Name: "partitioner", Label: "Place keys like", Beside: true, Choices: append([]choice{{"", "Default"}}, choices(partitioning.Names()...)...)},
 		{Name: "tombstone", Label: "Tombstone", Value: tombstone, Type: checkbox, Help: "A null value deletes the key from a compacted topic."},
 	})
-	return &dialog{title: "Produce record", back: r.topicLink(), fields: fields, plan: func() (*change, error) {
-		rec, err := d.record(r)
-		c := &change{}
-		c.apply = func() error {
-			err := records.Produce(r.ctx, r.client, rec)
-			c.done = fmt.Sprintf("Produced to partition %d at offset %d.", rec.Partition, rec.Offset)
-			return err
-		}
-		return c, err
-	}}, nil
+	return &dialog{title: "Produce record", back: r.topicLink(), fields: fields, plan: func() (*change, error) { return d.plan(r) }}, nil
+}
+
+// plan has a preview only if the record may not replace the value of its key.
+func (d *draft) plan(r *request) (*change, error) {
+	rec, err := d.record(r)
+	if err != nil {
+		return nil, err
+	}
+	keepsKey := r.has("source") && (rec.Key == nil) == (d.source.Key == nil) && bytes.Equal(rec.Key, d.source.Key)
+	if keepsKey && rec.Partition < 0 && !r.has("partitioner") {
+		rec.Partition = d.source.ID.Partition
+	}
+
+	warnings, err := place(r, rec)
+	if err != nil {
+		return nil, err
+	}
+	if rec.Value == nil && rec.Key != nil {
+		warnings = append(warnings, tombstoneWarnings(r, rec.Topic, rec.Key, rec.Partition)...)
+	}
+
+	c := &change{warning: warningText(warnings)}
+	c.apply = func() error {
+		err := records.Produce(r.ctx, r.client, rec)
+		c.done = fmt.Sprintf("Produced to partition %d at offset %d.", rec.Partition, rec.Offset)
+		return err
+	}
+	return c, unchanged(r, c, "topic", fmt.Sprint(rec.Partition, len(warnings))) // Writes change the sample in a warning.
+}
+
+// place chooses the partition of a record by its key, unless it has one.
+func place(r *request, rec *kgo.Record) (warnings []string, err error) {
+	partitioner, err := partitioning.Named("partitioner", r.get("partitioner"))
+	if err != nil || !partitioning.ByKey(rec) {
+		return nil, err
+	}
+	details, err := r.client.Topics(r.ctx, rec.Topic)
+	if err != nil {
+		return nil, err
+	}
+
+	partitions := len(details[0].Partitions)
+	partitioner.Assign([]*kgo.Record{rec}, partitions)
+	warning, err := partitioner.Check(r.ctx, r.client, rec.Topic, partitions)
+	if misfit, ok := errors.AsType[*partitioning.MisfitError](err); ok {
+		return nil, fmt.Errorf("%w; under Place keys like, choose %s", err, misfit.Fitting)
+	}
+	if warning != "" {
+		warnings = []string{warning}
+	}
+	return warnings, err
+}
+
+// tombstoneWarnings names the other partitions in which a key keeps a value after a tombstone in one partition.
+func tombstoneWarnings(r *request, topic string, key []byte, partition int32) []string {
+	ctx, cancel := ops.Optional(r.ctx)
+	defer cancel()
+	t := erasure.Topic{Client: r.client, Name: topic, Patience: scanTime}
+	if policy, err := t.Policy(ctx); err != nil || !policy.Compacted { // A producer need not have Read.
+		return nil
+	}
+
+	live, err := t.Live(ctx, key)
+	live = slices.DeleteFunc(live, func(p int32) bool { return p == partition })
+	const rule = "a tombstone deletes a key only in its own partition, "
+	switch {
+	case err != nil:
+		return []string{rule + "and the other partitions could not be searched"}
+	case len(live) > 0:
+		return []string{rule + "and the key has a value in partition " + idList(live) + "; sluice topic erase covers all partitions"}
+	}
+	return nil
+}
+
+// tombstoneNotices warns if the latest record of a key is a tombstone that has left a value in another partition.
+func tombstoneNotices(r *request, latest *ask.Record) (notices []block) {
+	if !latest.Tombstone() || latest.Key == nil {
+		return nil
+	}
+	for _, warning := range tombstoneWarnings(r, r.topic(), latest.Key, latest.ID.Partition) {
+		notices = append(notices, notice{warn, "The key may not be deleted.", sentence(warning)})
+	}
+	return notices
 }
 
 // record reads the form. An unedited key or header list is copied from the source, which keeps null and empty apart.

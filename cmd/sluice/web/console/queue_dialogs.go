@@ -39,7 +39,7 @@ func createQueue(r *request) (*dialog, error) {
 			Topic: topic, KeyOrder: r.has("key_order"), DelayHeader: strings.TrimSpace(r.get("delay_header")), MaxDeliveries: int(deliveries),
 			MaxHeld: int(held), Lock: orZero(lock), Backoff: backoff, MaxBackoff: orZero(maxBackoff), KeepFinished: keep,
 		}
-		c := &change{warning: noEffect(topic), next: queueURL(topic.Name)}
+		c := &change{warning: warningText(specWarnings(r, topic)), next: queueURL(topic.Name)}
 		c.apply = func() error {
 			q, err := queues.Create(r.ctx, r.client, spec, false)
 			c.done = map[bool]string{false: "Created", true: "Found the existing"}[q.Existed] + " queue " + q.Name + " with " +

@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/input"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/quotas"
 	"github.com/sluicelog/sluice/controller/quota"
 )
@@ -33,15 +36,18 @@ func quotaList(r *request) (*page, error) {
 				continue
 			}
 			name, value := quota.Kind(i).String(), strconv.FormatFloat(limit, 'f', -1, 64)
-			edit := to("Edit", withQuery("/security/quotas/edit", entity, []string{"quota", name, "limit", value}))
-			if strings.HasSuffix(name, "_byte_rate") {
-				value = byteRate(limit)
+			shown := value
+			if isByteRate(name) {
+				value, shown = wording.ExactBytes(int64(limit))+"/s", byteRate(limit)
 			}
-			t.add(long(rule.Entity.String()), code(name), number(value), actionCell(r.changes(edit)))
+			edit := to("Edit", withQuery("/security/quotas/edit", entity, []string{"quota", name, "limit", value}))
+			t.add(long(rule.Entity.String()), code(name), number(shown), actionCell(r.changes(edit)))
 		}
 	}
 	return p.add(t), nil
 }
+
+func isByteRate(quota string) bool { return strings.HasSuffix(quota, "_byte_rate") }
 
 func setQuota(r *request) (*dialog, error) {
 	var kinds []quota.Kind
@@ -65,19 +71,46 @@ func setQuota(r *request) (*dialog, error) {
 			}
 		}
 		entity, _, err := quotas.ParseEntity(args)
-		ops := []quotas.Op{{Key: r.get("quota"), Remove: true}}
-		if err == nil && r.has("limit") {
-			ops, err = quotas.ParseSettings(entity, []string{r.get("quota") + "=" + r.get("limit")})
+		if err != nil {
+			return nil, err
 		}
-		if err == nil {
-			err = quotas.Validate(r.ctx, r.client, entity, ops)
-		}
-		t := newTable("", "Applies to", "Quota", "New limit")
-		t.add(long(entity.String()), code(r.get("quota")), text(cmp.Or(r.get("limit"), "removed")))
-		return &change{
-			warning: "The change applies immediately, also to open connections.", effect: []block{t}, done: "Changed the quota.",
-			apply: func() error { return quotas.Alter(r.ctx, r.client, entity, ops) },
-		}, err
+		return planQuota(r, entity)
 	}
 	return d, nil
+}
+
+func planQuota(r *request, entity quota.Entity) (*change, error) {
+	edits, err := quotaEdits(r, entity)
+	if err != nil {
+		return nil, err
+	}
+
+	t := newTable("", "Applies to", "Quota", "New limit")
+	t.add(long(entity.String()), code(r.get("quota")), text(cmp.Or(r.get("limit"), "removed")))
+	c := &change{
+		warning: "The change applies immediately, also to open connections.", effect: []block{t}, done: "Removed the quota.",
+		apply: func() error { return quotas.Alter(r.ctx, r.client, entity, edits) },
+	}
+	if r.has("limit") {
+		c.done = "Changed the quota."
+		if doubt := access.DoubtQuota(entity); doubt != "" {
+			c.warning += " " + sentence(doubt)
+		}
+	}
+	return c, quotas.Validate(r.ctx, r.client, entity, edits)
+}
+
+func quotaEdits(r *request, entity quota.Entity) ([]quotas.Op, error) {
+	name, limit := r.get("quota"), strings.TrimSpace(r.get("limit"))
+	if !r.has("limit") {
+		plan, err := quotas.PlanRemoval(r.ctx, r.client, entity, []string{name})
+		return plan.Edits, err
+	}
+
+	if isByteRate(name) {
+		if err := input.RequireUnit(name, limit, "10MB/s"); err != nil {
+			return nil, err
+		}
+	}
+	return quotas.ParseSettings(entity, []string{name + "=" + limit})
 }

@@ -137,16 +137,19 @@ func reassignPartition(r *request) (*dialog, error) {
 		m := reassign.Move{Topic: p.Topic, Partition: p.Number, From: p.Replicas}
 		for _, word := range strings.Fields(strings.ReplaceAll(r.get("brokers"), ",", " ")) {
 			id, err := strconv.ParseInt(word, 10, 32)
-			if err != nil || v.Broker(int32(id)) == nil || slices.Contains(m.To, int32(id)) {
-				return nil, invalid("%.40q is not a broker of this cluster, or is listed twice", word)
-			}
-			if v.Broker(int32(id)).Cordoned && !slices.Contains(p.Replicas, int32(id)) {
-				return nil, ops.Errorf(ops.Conflict, "broker %d accepts no new replicas, because its log directory is cordoned", id)
+			if err != nil {
+				return nil, invalid("%.40q is not a broker id", word)
 			}
 			m.To = append(m.To, int32(id))
 		}
 		if len(m.To) == 0 || slices.Equal(m.From, m.To) {
 			return nil, invalid("list the brokers of the new replicas, which must differ from %s", idList(m.From))
+		}
+		if err := reassign.CheckTarget(v, m); err != nil {
+			return nil, err
+		}
+		if reasons := reassign.Objections(v, []reassign.Move{m}); len(reasons) > 0 {
+			return nil, ops.Errorf(ops.Conflict, "%s", reasons[0])
 		}
 		m = m.Weighed(logdirs.Sizes(r.ctx, r.client, p.Topic))
 		return reassignment(r, []reassign.Move{m.Continuing(v.Moves(r.ctx, r.client))})

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops/browse"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
@@ -153,14 +154,17 @@ func (r *request) recordActions(rec *browse.Record) []link {
 	if rec.Marker != "" {
 		return links
 	}
-	if n := len(rec.Key); n > 0 && n <= 1<<10 {
+	if n := len(rec.Key); n > 0 && n <= 1<<10 && r.hasKeyLookup(rec.Topic) {
 		key, encoding := editable(rec.Key, "\r\n")
 		links = append(links, to("Key history", address(base+"/lookup", "key", key, "encoding", string(encoding))))
 	}
 	if rec.Value != nil {
 		links = append(links, to("Download value", permalink+"&download=on"))
 	}
-	return append(links, r.changes(to("Produce again", address(base+"/produce", "source", partition, "offset", offset)))...)
+	if r.offers(rec.Topic, topics.Write) {
+		links = append(links, to("Produce again", address(base+"/produce", "source", partition, "offset", offset)))
+	}
+	return links
 }
 
 // editable returns bytes as text that a form field preserves. The field would alter the characters in unsafe.

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -31,6 +32,8 @@ type request struct {
 	// registry is the cluster's. decoder uses it too, unless the operator has named another.
 	registry *schemas.Registry
 	decoder  *decode.Decoder
+	// guards is the cache of guard.
+	guards map[string]topics.Guard
 	// response replaces the page, if it is set.
 	response *response
 }

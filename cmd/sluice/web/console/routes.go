@@ -86,6 +86,7 @@ func dialogs(records, transactions func(handler) handler) map[string]handler {
 		"/topics/{topic}/view":                serveDialog(createView),
 		"/topics/{topic}/add-partitions":      serveDialog(addPartitions),
 		"/topics/{topic}/purge":               serveDialog(purgeTopic),
+		"/topics/{topic}/trim":                serveDialog(trimTopic),
 		"/topics/{topic}/delete":              serveDialog(deleteTopic),
 		"/topics/{topic}/settings/edit":       serveDialog(topicSettings.edit),
 		"/topics/{topic}/reassign":            serveDialog(reassignPartition),

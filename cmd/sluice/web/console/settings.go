@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -10,9 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/loss"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -47,6 +50,8 @@ func (s settingsPages) list(r *request) (*page, error) {
 	if err != nil {
 		return p, err
 	}
+	_, topic, _ := resource.Parts()
+	editable := s.own != "topic" || r.offers(topic, topics.Configure)
 	p.Toolbar = r.searchBox("Filter settings", field{Name: "name", Type: hidden})
 	var changed, defaults []settings.Setting
 	for _, setting := range all {
@@ -70,7 +75,7 @@ func (s settingsPages) list(r *request) (*page, error) {
 		}
 		if key, ok := s.key(setting.Name); ok {
 			name.Doc = markdown(key.Doc)
-			if !setting.Sensitive && (s.own != "broker" || !key.ReadOnly()) {
+			if editable && !setting.Sensitive && (s.own != "broker" || !key.ReadOnly()) {
 				edit.Links = r.changes(to("Edit", address(r.http.URL.EscapedPath()+"/edit", "name", r.get("name"), "setting", setting.Name)))
 			}
 		}
@@ -108,50 +113,79 @@ func (s settingsPages) edit(r *request) (*dialog, error) {
 	if i < 0 || !known || key.Sensitive() {
 		return nil, cmp.Or(err, ops.Errorf(ops.NotFound, "%s has no setting %q that the console can change", resource, name))
 	}
+
+	value := field{Name: "value", Label: name, Value: resource.ForForm(name, orZero(all[i].Value)), Mono: true, Doc: markdown(key.Doc)}
+	if example := resource.Example(name); example != "" {
+		value.Help = "Give a unit, as in " + example + "."
+	}
 	d := &dialog{
-		title: "Change setting", submit: "Preview", fields: []field{{Name: "value", Label: name, Value: orZero(all[i].Value), Mono: true, Doc: markdown(key.Doc)}},
+		title: "Change setting", submit: "Preview", fields: []field{value},
 		back: to(p.Title, address(strings.TrimSuffix(r.http.URL.EscapedPath(), "/edit"), "name", r.get("name"))),
 	}
-	if all[i].Source == s.own || r.has("inherit") {
+
+	isBroker := s.own == "broker"
+	if isBroker {
+		d.fields = append(d.fields, field{Name: "scope", Label: "Applies to", Choices: []choice{{"", "Only " + resource.String()}, {"all", "All brokers"}}})
+	}
+	if all[i].Source == s.own || (isBroker && all[i].Source == "cluster") || r.has("inherit") {
 		d.fields = append(d.fields, field{Name: "inherit", Label: "Remove the override and inherit the default", Type: checkbox})
 	}
-	d.plan = func() (*change, error) {
-		value, err := resource.WithoutUnit(name, r.get("value"))
-		if err != nil && !r.has("inherit") {
-			return nil, err
-		}
-		changes := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: name, Value: &value}}
-		next := settingValue(settings.Setting{Name: name, Value: changes[0].Value})
-		if r.has("inherit") {
-			changes[0], next = kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}, text("inherited")
-		}
-		changes = settings.Confirmed(changes) // The preview names what they delete.
-		t := newTable("", "Setting", "Now", "Afterwards")
-		t.add(code(name), settingValue(all[i]), next)
-		c := &change{
-			warning: "The change applies to " + resource.String() + " immediately.", effect: []block{t}, done: "Changed " + name + ".",
-			apply: func() error { return settings.Alter(r.ctx, r.client, resource, changes, false) },
-		}
-		if warning := resource.NoEffect(name, value); warning != "" && !r.has("inherit") {
-			c.warning = "The setting " + warning + "."
-		}
-
-		var report loss.Report
-		rejected := settings.Alter(r.ctx, r.client, resource, changes, true)
-		if rejected == nil && !r.confirmed() {
-			report = loss.Estimate(r.ctx, r.client, resource, changes)
-			rejected = report.Refusal
-		}
-		c.warnOfRetention(r, resource, name, report.Tiered)
-		if name == config.AckedGroupsKey && !r.has("inherit") {
-			c.warning += " " + settings.DeprecatedGroups(r.ctx, r.client, r.get("value"))
-		}
-		for _, lost := range report.Lost {
-			c.warning += " It deletes " + lost + "."
-		}
-		return c, rejected
+	if isBroker && r.get("scope") == "all" {
+		resource = settings.Broker(-1)
 	}
+	d.plan = func() (*change, error) { return planSetting(r, resource, all[i]) }
 	return d, nil
+}
+
+// settingEdit reads the form, and returns the change with the cell that shows it.
+func (r *request) settingEdit(resource settings.Resource, current settings.Setting) (kadm.AlterConfig, cell, error) {
+	edit := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: current.Name}
+	if r.has("inherit") {
+		if current.Source == "cluster" && r.has("name") && resource != settings.Broker(-1) {
+			return edit, cell{}, invalid("%s has no value of its own; to remove the common value, choose All brokers", resource)
+		}
+		return edit, text("inherited"), nil
+	}
+
+	value, err := resource.RequireUnit(current.Name, r.get("value"))
+	edit.Op, edit.Value = kadm.SetConfig, &value
+	shown := settingValue(settings.Setting{Name: current.Name, Value: &value})
+	if readable := resource.ForForm(current.Name, value); shown.Note == "" && readable != value {
+		shown.Note = readable
+	}
+	return edit, shown, err
+}
+
+func planSetting(r *request, resource settings.Resource, current settings.Setting) (*change, error) {
+	edit, next, err := r.settingEdit(resource, current)
+	if err != nil {
+		return nil, err
+	}
+	changes := settings.Confirmed([]kadm.AlterConfig{edit}) // The preview names what they delete.
+	if err := settings.Alter(r.ctx, r.client, resource, changes, true); err != nil {
+		return nil, err
+	}
+	report := loss.Estimate(r.ctx, r.client, resource, changes)
+	if report.Refusal != nil {
+		return nil, report.Refusal
+	}
+
+	t := newTable("", "Setting", "Now", "Afterwards")
+	t.add(code(current.Name), settingValue(current), next)
+	c := &change{
+		warning: "The change applies to " + resource.String() + " immediately.", effect: []block{t}, done: "Changed " + current.Name + ".",
+		apply: func() error { return settings.Alter(r.ctx, r.client, resource, changes, false) },
+	}
+	for _, lost := range report.Lost {
+		c.warning += " It deletes " + lost + "."
+	}
+	c.warnOfRetention(r, resource, current.Name, report.Tiered)
+	if warnings := cluster.SettingWarnings(r.ctx, r.client, resource, changes); len(warnings) > 0 {
+		c.warning += " " + warningText(warnings)
+	}
+
+	// The number of expired records grows all the time, so only a new kind of loss needs another preview.
+	return c, unchanged(r, c, "setting or its effect", fmt.Sprintf("%q %d", orZero(current.Value), len(report.Lost)))
 }
 
 // warnOfRetention says whether a setting deletes records permanently. Some tiered topics are known to lose records.

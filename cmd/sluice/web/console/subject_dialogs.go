@@ -39,8 +39,8 @@ func registerSchema(r *request) (*dialog, error) {
 
 func planSchema(r *request) (*change, error) {
 	next := schemas.Version{Subject: r.get("name"), Schema: schemas.Schema{Type: r.get("type"), Text: r.multiline("schema")}}
-	if next.Subject == "" {
-		return nil, invalid("the subject is empty")
+	if err := r.registry.CheckName(r.ctx, next.Subject); err != nil {
+		return nil, err
 	}
 	for _, line := range r.lines("references") {
 		ref, err := schemas.ParseReference(strings.TrimSpace(line))
@@ -53,10 +53,9 @@ func planSchema(r *request) (*change, error) {
 	} else if found.ID != 0 {
 		return nil, ops.Errorf(ops.Conflict, "version %d of the subject already has this schema", found.Number)
 	}
-	if reasons, err := r.registry.Check(r.ctx, next.Subject, next.Schema, false); err != nil {
+	reasons, err := r.registry.Check(r.ctx, next.Subject, next.Schema, false)
+	if err = cmp.Or(err, schemas.Incompatible(next.Subject, reasons)); err != nil {
 		return nil, err
-	} else if len(reasons) > 0 {
-		return nil, ops.Errorf(ops.Conflict, "the schema is incompatible: %s", strings.Join(reasons, "; "))
 	}
 	written, err := r.registry.Changed(r.ctx, next.Subject)
 	if err != nil {
@@ -108,24 +107,13 @@ func deleteSchema(r *request) (*dialog, error) {
 	}
 	d.plan = func() (*change, error) {
 		permanent := r.has("permanent")
-		versions, err := r.registry.Versions(r.ctx, subject, permanent)
+		versions, err := r.registry.PlanDelete(r.ctx, subject, int(number), permanent)
 		if err != nil {
 			return nil, err
 		}
-		t, state := newTable("", "Subject", "Version", "Schema ID"), ""
-		var deleted []schemas.Version
+		t := newTable("", "Subject", "Version", "Schema ID")
 		for _, v := range versions {
-			if err := v.CheckOwn(); err != nil {
-				return nil, err
-			}
-			if number == 0 || v.Number == int(number) {
-				deleted = append(deleted, v)
-				t.add(long(v.Subject), text(digits(v.Number)), text(digits(v.ID)))
-				state += digits(v.Number) + ":" + digits(v.ID) + " "
-			}
-		}
-		if state == "" {
-			return nil, ops.Errorf(ops.NotFound, "subject %q has no version %d", subject, number)
+			t.add(long(v.Subject), text(digits(v.Number)), text(digits(v.ID)))
 		}
 		c := &change{
 			warning: "This soft-deletes the following. A topic that validates then rejects their records.",
@@ -135,7 +123,7 @@ func deleteSchema(r *request) (*dialog, error) {
 		if permanent {
 			c.warning, c.typed = "This permanently deletes the following. Consumers then cannot decode their records, unless another subject has the same schema.", subject
 		}
-		return c, cmp.Or(unchanged(r, c, "subject", state), r.registry.CheckUnreferenced(r.ctx, deleted))
+		return c, nil
 	}
 	return d, err
 }

@@ -45,14 +45,39 @@ func subjectTable(r *request, t *table, subjects []string) (first error) {
 }
 
 func subjectList(r *request) (*page, error) {
-	p := &page{Title: "Schemas", Toolbar: r.searchBox("Filter subjects"), Actions: r.changes(to("Register schema", "/schemas/register"))}
+	p := &page{Title: "Schemas", Actions: r.changes(to("Register schema", "/schemas/register"))}
+	p.Toolbar = r.searchBox("Filter subjects", field{Name: "deleted", Label: "Show soft-deleted subjects", Type: checkbox})
 	subjects, err := r.registry.Subjects(r.ctx, false)
 	if err != nil {
 		return p, err
 	}
 	t := &table{Empty: r.nothing("No schemas yet", "Serializers register their schemas in the cluster's registry. So does sluice schema register.")}
+	if r.has("deleted") {
+		deleted, err := deletedSubjects(r, subjects)
+		if err != nil {
+			return p, err
+		}
+		p.add(deleted)
+	}
 	err = subjectTable(r, t, slices.DeleteFunc(subjects, func(subject string) bool { return !r.matches(subject) }))
 	return p.add(t), err
+}
+
+// deletedSubjects lists the subjects that have only soft-deleted versions. The live subjects must be sorted.
+func deletedSubjects(r *request, live []string) (*table, error) {
+	all, err := r.registry.Subjects(r.ctx, true)
+	all = slices.DeleteFunc(all, func(subject string) bool {
+		_, isLive := slices.BinarySearch(live, subject)
+		return isLive || !r.matches(subject)
+	})
+
+	t := newTable("Deleted subjects", "Subject", "")
+	t.Empty = r.nothing("No soft-deleted subjects", "")
+	for _, subject := range paginate(r, t, all) {
+		remove := to("Delete permanently", address("/schemas/delete", "name", subject, "permanent", "on")).as(danger)
+		t.add(long(subject), actionCell(r.changes(remove)))
+	}
+	return t, err
 }
 
 func topicSchemas(r *request) (*page, error) {

@@ -3,13 +3,13 @@ package console
 import (
 	"cmp"
 	"errors"
-	"maps"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
-	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/config"
@@ -40,14 +40,15 @@ func createTopic(r *request) (*dialog, error) {
 			values["index.keys"] = "key"
 		}
 		for _, name := range []string{"retention.ms", "retention.bytes"} {
-			if value := strings.TrimSpace(r.get(name)); value != "" && strings.Trim(value, "+0123456789") == "" {
-				return nil, invalid("the retention %.40s needs a unit, as in 7d or 10GiB", value) // The labels name none.
-			} else if value != "" {
+			if value := strings.TrimSpace(r.get(name)); value != "" {
 				values[name] = value
 			}
 		}
 		spec, err := r.topicSpec(values)
-		return creation(r, "topic", spec), err
+		if err != nil {
+			return nil, err
+		}
+		return creation(r, "topic", spec)
 	}
 	return d, nil
 }
@@ -66,29 +67,36 @@ func (r *request) topicSpec(values map[string]string) (topics.Spec, error) {
 	}
 	for name, value := range values {
 		var malformed error
-		values[name], malformed = settings.Topic("").WithoutUnit(name, value)
+		values[name], malformed = settings.Topic("").RequireUnit(name, value)
 		err = cmp.Or(err, malformed)
 	}
-	spec := topics.Spec{Name: strings.TrimSpace(r.get("name")), Partitions: int32(partitions), Replicas: int16(replicas), Config: values}
+	spec := topics.Spec{Name: r.get("name"), Partitions: int32(partitions), Replicas: int16(replicas), Config: values}
 	return spec, cmp.Or(partitionsErr, replicasErr, err)
 }
 
-func creation(r *request, kind string, spec topics.Spec) *change {
-	warning := strings.TrimSpace(noEffect(spec) + " " + settings.DeprecatedGroups(r.ctx, r.client, spec.Config[config.AckedGroupsKey]))
-	return &change{warning: warning, done: "Created " + kind + " " + spec.Name + ".", next: topicURL(spec.Name), apply: func() error {
-		_, err := topics.Create(r.ctx, r.client, spec, false)
+// creation has a preview only if there is a warning.
+func creation(r *request, kind string, spec topics.Spec) (*change, error) {
+	warnings := specWarnings(r, spec)
+	if warning := r.decoder.Registry().FilterWarning(r.ctx, spec.Config[config.ViewSource], spec.Config[config.ViewFilter]); warning != "" {
+		warnings = append(warnings, warning)
+	}
+
+	create := func(dryRun bool) error {
+		_, err := topics.Create(r.ctx, r.client, spec, dryRun)
 		return err
-	}}
+	}
+	c := &change{
+		warning: warningText(warnings), done: "Created " + kind + " " + spec.Name + ".", next: topicURL(spec.Name),
+		apply: func() error { return create(false) },
+	}
+	if c.warning == "" {
+		return c, nil
+	}
+	return c, create(true)
 }
 
-// noEffect warns of the settings of a new topic that Sluice ignores.
-func noEffect(spec topics.Spec) (text string) {
-	for _, name := range slices.Sorted(maps.Keys(spec.Config)) {
-		if warning := settings.Topic(spec.Name).NoEffect(name, spec.Config[name]); warning != "" {
-			text += " The setting " + warning + "."
-		}
-	}
-	return strings.TrimSpace(text)
+func specWarnings(r *request, spec topics.Spec) []string {
+	return cluster.SettingWarnings(r.ctx, r.client, settings.Topic(spec.Name), settings.Setters(spec.Config))
 }
 
 func createView(r *request) (*dialog, error) {
@@ -100,11 +108,7 @@ func createView(r *request) (*dialog, error) {
 			{Name: "filter", Label: "Filter", Required: true, Mono: true, Help: "The filter cannot be changed later."},
 		},
 		plan: func() (*change, error) {
-			c := creation(r, "view", topics.ViewSpec(strings.TrimSpace(r.get("name")), r.topic(), r.get("filter")))
-			if warning := r.decoder.Registry().FilterWarning(r.ctx, r.topic(), r.get("filter")); warning != "" {
-				c.warning = sentence(warning)
-			}
-			return c, nil
+			return creation(r, "view", topics.ViewSpec(r.get("name"), r.topic(), r.get("filter")))
 		},
 	}, nil
 }
@@ -118,7 +122,7 @@ func addPartitions(r *request) (*dialog, error) {
 		Name: "total", Label: "New total", Type: numeric, Required: true, Help: "The topic has " + plural(topic.Partitions, "partition") + ".",
 	}}}
 	d.plan = func() (*change, error) {
-		total, err := r.integer("total", 0, int64(topic.Partitions)+1, math.MaxInt32)
+		total, err := r.integer("total", 0, 1, math.MaxInt32)
 		if err != nil {
 			return nil, err
 		}
@@ -142,41 +146,6 @@ func addPartitions(r *request) (*dialog, error) {
 	return d, nil
 }
 
-func purgeTopic(r *request) (*dialog, error) {
-	type purge struct {
-		TopicID string
-		Trims   []topics.Trim
-	}
-	topic, err := describeTopic(r)
-	return &dialog{title: "Purge topic", back: r.topicLink(), plan: func() (*change, error) {
-		trims, err := topics.PlanTrim(r.ctx, r.client, topic.Name, nil, offsets.Position{Whence: offsets.FromEnd})
-		if err = cmp.Or(err, notMirrored(r, topic.Name)); err != nil {
-			return nil, err
-		}
-		c := &change{typed: topic.Name}
-		shown, err := pin(r, c, purge{topic.ID, trims})
-		if shown.TopicID != topic.ID {
-			return nil, cmp.Or(err, errChanged("topic"))
-		}
-		t, total := newTable("", "Partition", "Start now", "New start", "Records deleted"), int64(0)
-		for _, trim := range shown.Trims {
-			t.add(text(digits(trim.Partition)), knownOffset(trim.From), knownOffset(trim.To), number(count(trim.To-trim.From)))
-			total += trim.To - trim.From
-		}
-		c.warning = "This permanently deletes " + plural(total, "record") + ". Records that arrive after this preview are kept."
-		c.effect, c.done = []block{t}, "Deleted "+plural(total, "record")+"."
-		c.apply = func() error {
-			_, err := topics.ApplyTrim(r.ctx, r.client, shown.Trims) // After a failure the page repeats the warning, with its advice.
-			return err
-		}
-		if topic.Tiered() {
-			c.warning = "This deletes " + plural(total, "record") + ". Records that arrive after this preview are kept."
-			c.adviseUndo(r, objects.DeletedRecords, topic.Name)
-		}
-		return c, err
-	}}, err
-}
-
 func deleteTopic(r *request) (*dialog, error) {
 	return &dialog{title: "Delete topic", back: r.topicLink(), plan: func() (*change, error) {
 		losses, err := topics.PlanDelete(r.ctx, r.client, []string{r.topic()})
@@ -185,7 +154,9 @@ func deleteTopic(r *request) (*dialog, error) {
 		}
 		loss := losses[0]
 		names := func(groups []string) cell { return long(cmp.Or(strings.Join(groups, ", "), "none")) }
-		t, state := newTable("", "Topic", "Contents", "Active groups"), loss.ID
+		t := newTable("", "Topic", "Contents", "Active groups")
+		isEmpty := loss.Records != nil && *loss.Records == 0
+		state := fmt.Sprintf("%s %t %q", loss.ID, isEmpty, slices.Sorted(slices.Values(loss.ActiveGroups))) // Writes change the count.
 		t.add(long(loss.Name), text(loss.Contents()).noting(plural(loss.Partitions, "partition")), names(loss.ActiveGroups))
 		for _, view := range loss.Views {
 			t.add(long(view.Name), text("a view of "+loss.Name), names(view.ActiveGroups))

@@ -165,20 +165,10 @@ func topicPage(r *request) (*page, *topics.Detail, error) {
 	if text := retention(d); text != "" {
 		p.Subtitle += " · retention: " + text
 	}
-	remove := to("Delete", base+"/delete").as(danger)
-	switch {
-	case d.ViewOf != "":
+	if d.ViewOf != "" {
 		p.Subtitle = "Records of " + d.ViewOf + " where " + topicSetting(d, config.ViewFilter)
-		p.Actions = append([]link{to("Source topic", topicURL(d.ViewOf))}, r.changes(remove)...)
-	case !d.Internal:
-		if topicSetting(d, "cleanup.policy") != "compact" { // DeleteRecords requires the delete policy.
-			p.Actions = r.changes(to("Purge", base+"/purge").as(danger))
-		}
-		p.Actions = append(p.Actions, r.changes(remove)...)
-		if !r.console.o.NoRecords {
-			p.Actions = append(p.Actions, r.changes(to("Produce record", base+"/produce").as(primary))...)
-		}
 	}
+	p.Actions = topicActions(r, d)
 	if r.console.o.NoRecords {
 		p.Tabs = p.Tabs[2:]
 	}
@@ -202,8 +192,8 @@ func topicPartitions(r *request) (*page, error) {
 	if d.ViewOf == "" {
 		brokers = len(r.client.DiscoveredBrokers())
 	}
-	if d.ViewOf == "" && !d.Internal {
-		t.Actions = r.changes(to("Add partitions", topicURL(d.Name)+"/add-partitions"))
+	if !d.Internal && r.offers(d.Name, topics.Grow) {
+		t.Actions = []link{to("Add partitions", topicURL(d.Name)+"/add-partitions")}
 	}
 	t.Actions = append(t.Actions, r.clusterChanges(brokers, to("Change replication factor", topicURL(d.Name)+"/replicas"))...)
 	var largest int64

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 )
 
@@ -64,9 +63,9 @@ func setPassword(r *request) (*dialog, error) {
 func deleteUser(r *request) (*dialog, error) {
 	return &dialog{title: "Delete user", back: to("Security", "/security"), plan: func() (*change, error) {
 		name := r.get("user")
-		found, err := access.Users(r.ctx, r.client, name)
-		if len(found) != 1 || found[0].Name != name {
-			return nil, cmp.Or(err, ops.Errorf(ops.NotFound, "user %q does not exist", name))
+		found, err := access.FindUsers(r.ctx, r.client, name)
+		if err != nil {
+			return nil, err
 		}
 		c := &change{
 			warning: "User " + name + " will be disconnected, and unable to log in. The user's ACLs remain.", done: "Deleted user " + name + ".",

@@ -136,6 +136,7 @@ paths:
           description: OK
           headers:
             Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}
+            Sluice-Warning: {description: Why the change may not do what it says, schema: {type: string}}
             Sluice-Undo: {description: The command that restores a tiered topic and its deadline, schema: {type: string}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
@@ -312,6 +313,7 @@ paths:
           description: OK
           headers:
             Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}
+            Sluice-Warning: {description: Why the change may not do what it says, schema: {type: string}}
             Sluice-Undo: {description: The command that restores a tiered topic and its deadline, schema: {type: string}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
@@ -400,6 +402,7 @@ paths:
           description: OK
           headers:
             Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}
+            Sluice-Warning: {description: Why the change may not do what it says, schema: {type: string}}
             Sluice-Undo: {description: The command that restores a tiered topic and its deadline, schema: {type: string}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
@@ -591,6 +594,10 @@ components:
         value_schema: {type: string, description: 'Encodes JSON with a version of TOPIC-value: latest, a number or id:N.'}
         key_message: &message {type: string, description: The name of a Protobuf message. The default is the first.}
         value_message: *message
+        partitioner:
+          type: string
+          enum: [java, librdkafka, sarama]
+          description: Places the keys. Without it java applies, and a tombstone is rejected if another has filled the compacted topic.
     NewRecord:
       type: object
       required: [value]

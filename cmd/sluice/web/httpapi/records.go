@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/partitioning"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -39,6 +42,7 @@ type newRecords struct {
 	ValueSchema    string            `json:"value_schema"`
 	KeyMessage     string            `json:"key_message"`
 	ValueMessage   string            `json:"value_message"`
+	Partitioner    string            `json:"partitioner"`
 	Idempotent     bool              `json:"idempotent"` // accepted for older callers; every write is
 }
 
@@ -91,6 +95,9 @@ func produceRecords(ctx context.Context, c *ops.Client, r *Request) ([]producedR
 	if err := memory.HoldFrom(ctx).Grow(2 * size); err != nil {
 		return nil, err
 	}
+	if err := r.place(ctx, c, body.Partitioner, all); err != nil {
+		return nil, err
+	}
 	if err := records.ProduceAll(ctx, c, all, records.Delivery{DryRun: r.dryRun}); err != nil || r.dryRun {
 		return []producedRecord{}, err
 	}
@@ -100,6 +107,37 @@ func produceRecords(ctx context.Context, c *ops.Client, r *Request) ([]producedR
 		produced[i] = producedRecord{rec.Topic, rec.Partition, rec.Offset, rec.Timestamp.UnixMilli()}
 	}
 	return produced, nil
+}
+
+// place applies the partitioner. It samples the topic only for a tombstone, because a request that
+// reads first is too slow for steady writes.
+func (r *Request) place(ctx context.Context, c *ops.Client, name string, all []*kgo.Record) error {
+	partitioner, err := partitioning.Named("partitioner", name)
+	if err != nil {
+		return err
+	}
+
+	deletesByKey := slices.ContainsFunc(all, func(rec *kgo.Record) bool { return partitioning.ByKey(rec) && rec.Value == nil })
+	if !deletesByKey && !partitioner.Chosen {
+		return nil
+	}
+	details, err := c.Topics(ctx, r.topic)
+	if err != nil {
+		return err
+	}
+	partitioner.Assign(all, len(details[0].Partitions))
+	if !deletesByKey {
+		return nil
+	}
+
+	warning, err := partitioner.Check(ctx, c, r.topic, len(details[0].Partitions))
+	if misfit, ok := errors.AsType[*partitioning.MisfitError](err); ok {
+		return fmt.Errorf(`%w; add "partitioner": %q`, err, misfit.Fitting)
+	}
+	if warning != "" {
+		r.Warnings = append(r.Warnings, warning)
+	}
+	return err
 }
 
 // check also sets the encoding of a part that has a schema.

@@ -28,6 +28,8 @@ type Request struct {
 	Result any // to be encoded as JSON
 	// Deletes describes the stored records that changed settings delete.
 	Deletes []string
+	// Warnings explain why an accepted request may not do what it says.
+	Warnings []string
 	// Undo says how to get back the deleted records of tiered topics, or is "". A failed request can have it too.
 	Undo string
 	// Incomplete is why a result may lack the part of a failed broker, or nil.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/loss"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
@@ -52,9 +53,15 @@ func alterSettings(ctx context.Context, c *ops.Client, r *Request) ([]string, er
 	names := slices.Sorted(maps.Keys(patch))
 	changes := make([]kadm.AlterConfig, len(names))
 	for i, name := range names {
-		if changes[i] = (kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: patch[name]}); patch[name] == nil {
-			changes[i].Op = kadm.DeleteConfig
+		changes[i] = kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}
+		if patch[name] == nil {
+			continue
 		}
+		value, err := resource.Parse(name, *patch[name])
+		if err != nil {
+			return nil, err
+		}
+		changes[i] = kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
 	}
 	report := loss.Estimate(ctx, c, resource, changes)
 	if report.Refusal != nil {
@@ -62,6 +69,7 @@ func alterSettings(ctx context.Context, c *ops.Client, r *Request) ([]string, er
 	}
 
 	r.Deletes = report.Lost
+	r.Warnings = cluster.SettingWarnings(ctx, c, resource, changes)
 	r.adviseUndo(ctx, c, objects.DeletedRecords, report.Tiered...)
 	return names, settings.Alter(ctx, c, resource, changes, r.dryRun)
 }

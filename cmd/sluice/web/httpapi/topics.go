@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 )
 
@@ -30,6 +31,16 @@ func createTopic(ctx context.Context, c *ops.Client, r *Request) (topics.Topic, 
 	if err := decode(r, &spec); err != nil {
 		return topics.Topic{}, err
 	}
+	resource := settings.Topic(spec.Name)
+	for _, given := range settings.Setters(spec.Config) {
+		value, err := resource.Parse(given.Name, *given.Value)
+		if err != nil {
+			return topics.Topic{}, err
+		}
+		spec.Config[given.Name] = value
+	}
+
+	r.Warnings = cluster.SettingWarnings(ctx, c, resource, settings.Setters(spec.Config))
 	if !r.dryRun {
 		r.Status = http.StatusCreated
 	}
@@ -92,12 +103,11 @@ func trimTopic(ctx context.Context, c *ops.Client, r *Request) ([]topics.Trim, e
 		return nil, err
 	}
 	plan, err := topics.PlanTrim(ctx, c, r.topic, body.Partitions, to)
+	r.Warnings = topics.TrimWarnings(ctx, c, plan)
 	if err != nil || r.dryRun {
 		return plan, err
 	}
-	if slices.ContainsFunc(plan, func(t topics.Trim) bool { return t.Tiered && t.To > t.From }) {
-		r.adviseUndo(ctx, c, objects.DeletedRecords, r.topic)
-	}
+	r.adviseUndo(ctx, c, objects.DeletedRecords, topics.TieredIn(plan)...)
 
 	affected, err := topics.ApplyTrim(ctx, c, plan)
 	r.mayHaveDeleted = len(affected) > 0

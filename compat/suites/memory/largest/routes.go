@@ -81,7 +81,8 @@ var Routes = map[string]Route{
 	"/docs": gets("/docs?q=the"), "/docs/{page...}": gets("/docs/reference/settings"),
 
 	"/topics/{topic}/produce": takesLargeForm, "POST /topics/{topic}/tail": takesLargeForm, "/topics/{topic}/purge": takesLargeForm,
-	"/groups/seek": takesLargeForm, "/groups/delete-offsets": takesLargeForm, "/queues/redrive": takesLargeForm, "/queues/discard": takesLargeForm,
+	"/topics/{topic}/trim": takesLargeForm,
+	"/groups/seek":         takesLargeForm, "/groups/delete-offsets": takesLargeForm, "/queues/redrive": takesLargeForm, "/queues/discard": takesLargeForm,
 	"/topics-new": takesForm, "/topics/{topic}/view": takesForm, "/topics/{topic}/add-partitions": takesForm, "/topics/{topic}/delete": takesForm,
 	"/topics/{topic}/settings/edit": takesForm, "/groups/delete": takesForm, "/groups/settings/edit": takesForm, "/transactions/end": takesForm,
 	"/groups/remove-members": takesForm,

@@ -33,7 +33,7 @@ func scramSetting(mechanism, text string) (credential access.Credential, passwor
 	if !ok {
 		return credential, "", usagef("expected %s=[iterations=N,password=PASSWORD]", mechanism)
 	}
-	return credential, password, access.PasswordChange{Password: password}.Validate()
+	return credential, password, access.CheckPassword(password)
 }
 
 func (c *call) alterUser(e entity, added map[string]string, deleted []string) error {

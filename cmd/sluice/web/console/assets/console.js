@@ -1,3 +1,4 @@
+import "./forms.js";
 import { showTree } from "./json.js";
 import { setUpRefresh } from "./refresh.js";
 import { setUpTail } from "./tail.js";
