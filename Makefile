@@ -19,11 +19,13 @@ AZURITE_PINS := log/remotetest/azurite/testdata
 AZURITE := $(TOOLS)/azurite-$(call checksum,$(AZURITE_PINS)/package-lock.json)
 # Later versions of SeaweedFS enable telemetry by default.
 SEAWEEDFS := $(TOOLS)/conda/seaweedfs-4.18
+MINIO := $(TOOLS)/conda/minio-server-2025.01.20
 KUBERNETES := $(TOOLS)/conda/kubernetes-1.34
 HELM := $(TOOLS)/conda/helm
 NGINX := $(TOOLS)/conda/nginx
 PROMETHEUS := $(TOOLS)/prometheus
 SLUICE_WEED ?= $(SEAWEEDFS)/bin/weed
+SLUICE_MINIO ?= $(MINIO)/bin/minio
 SLUICE_NGINX ?= $(NGINX)/sbin/nginx
 
 GO_DIRS := doc.go docs kafkaproto log replica controller txn cmd compat
@@ -110,10 +112,10 @@ cluster: ## the features on whole clusters, in process and in virtual time
 	$(CLUSTER_TEST) -skip OnBinary $(CLUSTER); status=$$?; \
 	$(CLUSTER_TEST) -run InBubble ./compat/suites/console && exit $$status
 
-WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WEED=$(SLUICE_WEED)
+WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WEED=$(SLUICE_WEED) SLUICE_MINIO=$(SLUICE_MINIO)
 E2E_TEST = $(WITH_STORES) SLUICE_NGINX=$(SLUICE_NGINX) SLUICE_BIN=$(abspath $(BIN)) $(TEST) -count=1 -parallel 4 -timeout 20m
 
-e2e: build $(AZURITE)/installed ## features end to end, on clusters of the built binary (needs Chromium, curl, npm, nginx and SeaweedFS)
+e2e: build $(AZURITE)/installed ## features end to end, on clusters of the built binary (needs Chromium, curl, npm, nginx, SeaweedFS and MinIO)
 	@$(E2E_TEST) -run OnBinary $(CLUSTER); status=$$?; $(E2E_TEST) -skip 'InBubble|FromApacheKafka' $(E2E) && exit $$status
 
 console-kafka: build ## a mirror from Apache Kafka with TLS and SASL, created in the console (needs Chromium, a JDK and Maven)
@@ -183,11 +185,12 @@ race-libraries: ## the part of make race that CI runs: log and replica, without 
 race-build: ## only compile what make race needs
 	@$(GO) list -export -deps -test -tags $(TAG) -race $(RACE_PACKAGES) $(RACE_SAMPLE_PACKAGES) >/dev/null
 
-tools: $(addsuffix /installed,$(AZURITE) $(SEAWEEDFS) $(NGINX) $(KUBERNETES) $(HELM) $(PROMETHEUS)) ## install the servers for e2e, compat and dist-test (needs npm, micromamba, apt and Maven)
+tools: $(addsuffix /installed,$(AZURITE) $(SEAWEEDFS) $(MINIO) $(NGINX) $(KUBERNETES) $(HELM) $(PROMETHEUS)) ## install the servers for e2e, compat and dist-test (needs npm, micromamba, apt and Maven)
 	test ! -f $(KAFKA) || $(KAFKA) install
 	$(GO) mod download
 
 $(SEAWEEDFS)/installed: SPEC = $(subst -,=,$(notdir $(SEAWEEDFS)))
+$(MINIO)/installed: SPEC = $(subst server-,server=,$(notdir $(MINIO)))
 $(KUBERNETES)/installed: SPEC = $(subst -,-server=,$(notdir $(KUBERNETES))) etcd
 $(HELM)/installed: SPEC = kubernetes-helm
 $(NGINX)/installed: SPEC = nginx

@@ -31,22 +31,28 @@ type Server struct {
 }
 
 // Start runs the program that SLUICE_WEED names until the test ends. `make e2e` sets that variable, and then a missing
-// program fails the test. Without it the test is skipped. SLUICE_MINIO selects MinIO instead.
+// program fails the test. Without it the test uses MinIO if SLUICE_MINIO is set, and is skipped otherwise.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	if binary := os.Getenv("SLUICE_MINIO"); binary != "" {
-		return startMinIO(t, binary)
-	}
-	binary := os.Getenv("SLUICE_WEED")
-	if binary == "" {
-		if os.Getenv("SLUICE_NO_SKIP") != "" {
-			t.Fatal("SLUICE_NO_SKIP is set, but SLUICE_WEED does not name SeaweedFS's weed program")
-		}
-		t.Skip("SLUICE_WEED does not name SeaweedFS's weed program")
+	if os.Getenv("SLUICE_WEED") == "" && os.Getenv("SLUICE_MINIO") != "" {
+		return StartMinIO(t).Server
 	}
 
-	s, err := Launch(binary, t.TempDir(), [8]int(ports.Free(t, 8)), nil)
+	s, err := Launch(program(t, "SLUICE_WEED", "SeaweedFS's weed"), t.TempDir(), [8]int(ports.Free(t, 8)), nil)
 	return untilEnd(t, s, err)
+}
+
+// program returns the value of a variable, and skips the test without one.
+func program(t testing.TB, variable, name string) string {
+	t.Helper()
+	binary := os.Getenv(variable)
+	if binary == "" && os.Getenv("SLUICE_NO_SKIP") != "" {
+		t.Fatalf("SLUICE_NO_SKIP is set, but %s does not name %s program", variable, name)
+	}
+	if binary == "" {
+		t.Skipf("%s does not name %s program", variable, name)
+	}
+	return binary
 }
 
 // Launch runs SeaweedFS outside a test, with its files in dir. The caller stops it. attributes may be nil.
@@ -70,22 +76,6 @@ func Launch(binary, dir string, free [8]int, attributes *syscall.SysProcAttr) (*
 	})
 }
 
-func startMinIO(t testing.TB, binary string) *Server {
-	t.Helper()
-	dir, address := t.TempDir(), fmt.Sprint("127.0.0.1:", ports.Free(t, 1)[0])
-	if err := os.MkdirAll(filepath.Join(dir, "data", Bucket), 0o700); err != nil { // MinIO takes it for a bucket
-		t.Fatal(err)
-	}
-	cmd := exec.Command(binary, "server", "--quiet", "--address", address, filepath.Join(dir, "data"))
-	cmd.Dir, cmd.Env = dir, []string{
-		"HOME=" + dir, "MINIO_ROOT_USER=" + KeyID, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
-	}
-	s, err := run(cmd, "http://"+address, func(ctx context.Context) bool {
-		return await(ctx, http.MethodGet, "http://"+address+"/minio/health/cluster", http.StatusOK)
-	})
-	return untilEnd(t, s, err)
-}
-
 // untilEnd stops a server when the test ends, or fails the test if the server did not start.
 func untilEnd(t testing.TB, s *Server, err error) *Server {
 	t.Helper()
@@ -105,7 +95,7 @@ func run(cmd *exec.Cmd, endpoint string, ready func(context.Context) bool) (*Ser
 	defer output.Close()
 	cmd.Stdout, cmd.Stderr = output, output
 	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start the S3 server (.ci/run installs SeaweedFS): %w", err)
+		return nil, fmt.Errorf("start the S3 server (make tools installs it): %w", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
