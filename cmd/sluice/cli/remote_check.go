@@ -23,7 +23,7 @@ func (e *env) remoteCheckCommand() *cobra.Command {
 
 It writes about 1,000 objects (10 MiB) in a new folder under check/ in the prefix, and removes them. A cluster may be
 using the prefix. Run it as the broker's user, with the broker's environment. --timeout bounds each request.
-Exits with 1 if a step fails.`,
+Exits with 1 if a step fails. Versioning and rules that expire objects are only noted.`,
 		Example: `  sluice remote check server.properties
   sluice remote check server.properties -o json
   sluice remote check --override sluice.remote.url=file:///mnt/shared/sluice`,
@@ -59,9 +59,16 @@ func checkListing() listing[objectstore.Result] {
 		columns: []column[objectstore.Result]{
 			{head: "STEP", cell: func(r objectstore.Result) string { return r.Step }},
 			{head: "MS", cell: func(r objectstore.Result) string { return strconv.FormatInt(r.LatencyMs, 10) }},
-			{head: "RESULT", cell: func(r objectstore.Result) string { return cmp.Or(r.Error, "ok") }},
+			{head: "RESULT", cell: checkOutcome},
 		},
 	}
+}
+
+func checkOutcome(r objectstore.Result) string {
+	if r.Note != "" {
+		return "ok, but " + r.Note
+	}
+	return cmp.Or(r.Error, "ok")
 }
 
 // openStore opens the object store that the settings or the environment name. It returns nil if they name none.

@@ -32,6 +32,7 @@ var causes = map[string][]string{
 	"SluiceMirrorFailing warning":           {"sluice_mirror_problems{} 1x90"},
 	"SluiceObjectStorageUnusable critical":  {"sluice_remote_owned{} 0x90"},
 	"SluiceTieredPartitionFailing critical": {"sluice_remote_partitions_failing{} 1x90"},
+	"SluiceObjectsExpiring critical":        {"sluice_remote_partitions_expiring{} 1x90"},
 	"SluiceUploadLag warning":               {"sluice_remote_pending_oldest_seconds{} 900x90", "sluice_remote_upload_interval_seconds{} 60x90"},
 	"SluiceBackupLate warning":              {"sluice_remote_backup_age_seconds{} 900x90", "sluice_remote_upload_interval_seconds{} 60x90"},
 	"SluiceRisk warning":                    {`sluice_problems{kind="no_backup",severity="warning"} 1x90`},

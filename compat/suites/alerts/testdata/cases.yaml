@@ -60,6 +60,20 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="SluiceObjectStorageUnusable"}', value: 1}
+  - name: a lifecycle rule raises one alert for the topic that outlasts it, until it is removed
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="s",instance="a"}', values: 1x40}
+      - {series: 'sluice_build_info{job="s",instance="a"}', values: 1x40}
+      - {series: 'sluice_remote_partitions_expiring{job="s",instance="a",topic="ledger"}', values: 2x30 0x10}
+      - {series: 'sluice_remote_partitions_expiring{job="s",instance="a",topic="week"}', values: 0x40}
+      - {series: 'sluice_problems{job="s",instance="a",kind="remote_expiring",severity="error"}', values: 1x30 stale}
+    promql_expr_test:
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="SluiceObjectsExpiring",topic="ledger"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 35m, exp_samples: []}
   - name: pending dead letters and a group that never commits are no consumer lag
     interval: 1m
     input_series:

@@ -42,7 +42,7 @@ func startUploads(env *host.Env) host.Part {
 	s, ctl := host.Find[*Storage](env.Parts), env.Controller
 	o := tiering.Options{
 		Clock: env.Clock, Logger: env.Logger.With("component", "tiering"), Scheduler: env.Scheduler, Config: remoteSettings(env.Config),
-		Store: s.guard, Owned: s.guard.Owned, Reader: s.Reader, Confirmer: s.confirmer, Refresh: ctl.Refresh,
+		Store: s.guard, Owned: s.guard.Owned, Lifecycle: s.lifecycle, Reader: s.Reader, Confirmer: s.confirmer, Refresh: ctl.Refresh,
 		Level:    func() feature.Level { return ctl.Image().FeatureLevel() },
 		KeepFrom: func(id kafkaproto.PartitionID) kafkaproto.Offset { return s.Backups.Load().KeepFrom(ctl.Image(), id) },
 		Aged:     func(id kafkaproto.PartitionID) tiering.Aged { return s.Backups.Load().AgedPartition(ctl.Image(), id) },
@@ -90,6 +90,7 @@ func startBackups(env *host.Env) host.Part {
 	}
 	return remoteadmin.Start(remoteadmin.Options{
 		Env: env, Ownership: s.Ownership.Load(), Uploader: s.Uploader.Load(), Reader: s.Reader, Backups: s.Backups.Load(),
+		Lifecycle: s.lifecycle,
 	})
 }
 

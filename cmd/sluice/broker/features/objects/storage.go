@@ -27,6 +27,7 @@ type Storage struct {
 	Backups   atomic.Pointer[backup.Service]    // nil without a bucket
 
 	guard     *ownership.Guard
+	lifecycle bucket.Lifecycle // nil for a directory
 	confirmer *tiering.Confirmer
 	restored  atomic.Bool
 	applied   atomic.Pointer[meta.Image] // by StopTopicSeeding
@@ -35,6 +36,7 @@ type Storage struct {
 // Attach lets the logs of a store read their objects, and delete uploaded segments that they have found in the cluster's prefix.
 func (s *Storage) Attach(to bucket.Store, o *store.Options, settings *config.Resolver, level func() feature.Level, scheduler task.Scheduler) {
 	s.guard = ownership.NewGuard(to, o.Clock)
+	s.lifecycle, _ = to.(bucket.Lifecycle)
 	ro := remote.Options{
 		Store: s.guard, Clock: o.Clock, Logger: o.Logger.With("component", "remote"), Dir: path.Join(o.Dir, remote.CacheDir),
 	}

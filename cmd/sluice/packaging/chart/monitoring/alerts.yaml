@@ -224,7 +224,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "A broker cannot reach or does not own the object storage."
+          summary: "The object storage is unreachable or full, or the cluster does not own it."
           description: "Uploads and backups are stopped, and local disks fill. Run sluice remote status."
       - alert: SluiceTieredPartitionFailing
         expr: >-
@@ -235,6 +235,13 @@ groups:
         annotations:
           summary: "{{ $labels.topic }} has stopped uploads, a stale backup or a bad object."
           description: "Run sluice remote status and sluice remote verify."
+      - alert: SluiceObjectsExpiring
+        expr: sum by (job, namespace, topic) (sluice_remote_partitions_expiring) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The bucket will delete objects of {{ $labels.topic }} before their retention ends."
+          description: "Remove the lifecycle rule that sluice cluster health names, or shorten the topic's retention."
       - alert: SluiceUploadLag
         expr: >-
           max by (job, namespace, topic) (sluice_remote_pending_oldest_seconds) > on (job, namespace) group_left 2 * max by (job, namespace) (sluice_remote_upload_interval_seconds) + 60
@@ -313,6 +320,8 @@ groups:
           and on (job) ALERTS{alertstate="firing", alertname="SluiceObjectStorageUnusable"}
           or sluice_problems{kind=~"remote_stopped|remote_stale|remote_bad_object|remote_upload_lag"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceTieredPartitionFailing"}
+          or sluice_problems{kind="remote_expiring"}
+          and on (job) ALERTS{alertstate="firing", alertname="SluiceObjectsExpiring"}
           or sluice_problems{kind=~"remote_upload_lag|remote_upload_failing"}
           and on (job) ALERTS{alertstate="firing", alertname="SluiceUploadLag"}
           or sluice_problems{kind=~"remote_backup_late|remote_upload_failing"}

@@ -149,7 +149,7 @@ func (s *Service) disowned() bool {
 
 // ownershipError returns the failure of the store that keeps the cluster from owning the prefix, if any.
 func (s *Service) ownershipError() error {
-	if status := s.o.Ownership(); status.State == ownership.Unreachable {
+	if status := s.o.Ownership(); status.State == ownership.Unreachable || status.State == ownership.Full {
 		return errors.New(status.Problem)
 	}
 	return nil

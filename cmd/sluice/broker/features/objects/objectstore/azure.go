@@ -33,6 +33,7 @@ const (
 type azure struct {
 	service
 	transport http.RoundTripper
+	kept      keptProbe
 }
 
 // azureCall is a request for a blob, or for the container if the key is empty.
@@ -76,6 +77,7 @@ func (a *azure) send(ctx context.Context, c azureCall) (*http.Response, error) {
 		return nil, err
 	}
 	if slices.Contains(c.success, resp.StatusCode) && resp.Header.Get("X-Ms-Request-Id") != "" {
+		storeHeader(ctx, resp)
 		return resp, nil
 	}
 	defer resp.Body.Close()

@@ -31,6 +31,8 @@ type Result struct {
 	Step      string `json:"step"`
 	LatencyMs int64  `json:"latencyMs"`
 	Error     string `json:"error,omitempty"`
+	// Note describes a setting of the store that can be harmful. It is no failure.
+	Note string `json:"note,omitempty"`
 }
 
 // Check tests whether a store keeps the contract of bucket.Store. It changes only a new folder under
@@ -57,8 +59,11 @@ func (c *checker) run(ctx context.Context) []Result {
 		return c.results
 	}
 	c.written = []string{"a/1/x"}
-	if c.step(ctx, "write", 0, func(ctx context.Context) error { return c.put(ctx, "a/1/x", bucket.BodyOf([]byte("old"))) }) &&
-		c.step(ctx, "overwrite with 10 MiB", c.pause, func(ctx context.Context) error { return c.put(ctx, "a/1/x", bucket.BodyOf(c.data)) }) {
+	wrote := c.step(ctx, "write", 0, func(ctx context.Context) error { return c.put(ctx, "a/1/x", bucket.BodyOf([]byte("old"))) })
+	if wrote {
+		c.note(ctx, c.expiryNote)
+	}
+	if wrote && c.step(ctx, "overwrite with 10 MiB", c.pause, func(ctx context.Context) error { return c.put(ctx, "a/1/x", bucket.BodyOf(c.data)) }) {
 		c.written = append(c.written, "a/1/rejected", "a/10/y", "empty", "none")
 		c.step(ctx, "read ranges", 0, c.ranges)
 		c.step(ctx, "reject a wrong digest or size", c.pause, c.rejectsBadBodies)
@@ -66,12 +71,15 @@ func (c *checker) run(ctx context.Context) []Result {
 		c.step(ctx, "delete", c.pause, c.deletes)
 		c.step(ctx, fmt.Sprintf("write and list %d objects in order", c.objects), 0, c.listsInOrder)
 	}
-	c.step(context.WithoutCancel(ctx), "clean up", c.pause, func(ctx context.Context) error {
+	cleaned := c.step(context.WithoutCancel(ctx), "clean up", c.pause, func(ctx context.Context) error {
 		if err := cmp.Or(each(ctx, c.written, c.remove), c.lists(ctx, "")); err != nil {
 			return fmt.Errorf("objects may remain under %s: %w", c.folder, err)
 		}
 		return nil
 	})
+	if wrote && cleaned {
+		c.note(ctx, c.versionsNote)
+	}
 	return c.results
 }
 

@@ -24,6 +24,9 @@ type client struct {
 	service
 	core *minio.Core
 	crc  crcProbe
+	kept keptProbe
+	// announcesOnWrite is false for Google, which announces an expiry only to a reader.
+	announcesOnWrite bool
 }
 
 func (c *client) connect(transport http.RoundTripper) error {
@@ -121,8 +124,14 @@ func (c *client) rejectionOf(err error) error {
 		r.Code, r.Message = "404", "the response is not an error of S3"
 	}
 	return &rejection{
-		status: r.StatusCode, missing: r.Code == minio.NoSuchKey, staleKeys: staleKeys(r), diagnosis: c.diagnose(r), text: r.Code + ": " + r.Error(),
+		status: r.StatusCode, missing: r.Code == minio.NoSuchKey, staleKeys: staleKeys(r), full: isFull(r),
+		diagnosis: c.diagnose(r), text: r.Code + ": " + r.Error(),
 	}
+}
+
+// isFull knows the quotas of MinIO and Ceph, and a server without space.
+func isFull(r minio.ErrorResponse) bool {
+	return r.Code == "XMinioAdminBucketQuotaExceeded" || r.Code == "QuotaExceeded" || r.StatusCode == http.StatusInsufficientStorage
 }
 
 func staleKeys(r minio.ErrorResponse) bool {

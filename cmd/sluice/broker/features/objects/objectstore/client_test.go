@@ -40,6 +40,8 @@ func TestErrorsNameTheSetting(t *testing.T) {
 		{301, "<Error><Code>PermanentRedirect</Code></Error>", "rejects sluice.remote.region"},
 		{403, "<Error><Code>InvalidAccessKeyId</Code><Message>no key HIDDEN1</Message></Error>", "rejects sluice.remote.access.key.id"},
 		{403, "<Error><Code>AccessDenied</Code></Error>", "has no permission"},
+		{403, "<Error><Code>QuotaExceeded</Code><Message>HIDDEN1</Message></Error>", "the bucket is full"},
+		{507, "<Error><Code>XMinioStorageFull</Code></Error>", "the bucket is full"},
 		{503, "\x1b[2J<html>HIDDEN1", "status 503 from sluice.remote.endpoint"},
 		{200, "the whole object", "ignored the requested range"},
 	} {
@@ -144,7 +146,7 @@ func TestHungServerEndsWithTheContext(t *testing.T) {
 func TestCAFile(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	defer server.Close()
-	if err := open(t, staticAt(server.URL)...).Delete(t.Context(), "k"); !strings.Contains(fmt.Sprint(err), "sluice.remote.endpoint") {
+	if err := open(t, staticAt(server.URL)...).Delete(t.Context(), "k"); !strings.Contains(fmt.Sprint(err), "sluice.remote.ca.file") {
 		t.Errorf("with an unknown CA: %v", err)
 	}
 	file := filepath.Join(t.TempDir(), "ca.pem")

@@ -103,8 +103,8 @@ func keysOf(t *testing.T, s bucket.Store, prefix string) (keys []string) {
 func contract(t *testing.T, s bucket.Store, many int) {
 	ctx := t.Context()
 	for _, r := range (&checker{store: s, timeout: time.Minute, objects: many}).run(ctx) {
-		if r.Error != "" {
-			t.Errorf("%s: %s", r.Step, r.Error)
+		if r.Error != "" || r.Note != "" {
+			t.Errorf("%s: %s%s", r.Step, r.Error, r.Note)
 		}
 	}
 	must(t, s.Put(ctx, "owner", bucket.BodyOf(nil)))

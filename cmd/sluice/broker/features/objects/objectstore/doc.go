@@ -11,6 +11,8 @@
 //	C4  Each call makes one attempt and ends with its context. Errors name the setting that is probably wrong, and never
 //	    hold a credential.
 //	C5  A failed refresh keeps the old credentials until they expire. Status 401 starts a refresh, at most once a second.
+//	C6  A store is said to keep deleted data only if it confirms that. Google confirms versioning only to credentials that
+//	    may read the bucket's settings, and soft delete not at all.
 //
 // Goroutines: those of an HTTP transport, and at most one refresh of the credentials, which has a deadline.
 package objectstore

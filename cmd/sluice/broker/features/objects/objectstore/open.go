@@ -59,11 +59,11 @@ func (h host) open(static *config.Static) (store bucket.Store, closeIdle func(),
 	switch u.Scheme {
 	case "azblob":
 		s.endpoint = cmp.Or(settings.Endpoint, "https://"+settings.Account+".blob.core.windows.net")
-		return &azure{s, transport}, transport.CloseIdleConnections, nil
+		return &azure{service: s, transport: transport}, transport.CloseIdleConnections, nil
 	case "gs":
 		s.settings.Endpoint, s.settings.Region, s.settings.PathStyle = cmp.Or(settings.Endpoint, "https://storage.googleapis.com"), "auto", "true"
 	}
-	c := &client{service: s}
+	c := &client{service: s, announcesOnWrite: u.Scheme == "s3"}
 	if err := c.connect(transport); err != nil {
 		return nil, nil, err
 	}

@@ -39,7 +39,12 @@ type crcProbe struct {
 
 func (c *client) Put(ctx context.Context, key string, body bucket.Body) error {
 	return c.request(ctx, "put", key, func() error {
+		ctx, header := withHeader(ctx)
 		err := c.put(ctx, key, body)
+		if err == nil && body.Announce != nil && c.announcesOnWrite {
+			body.Announce(expiryIn(*header))
+		}
+
 		status := minio.ToErrorResponse(err).StatusCode
 		if body.CRC32C != nil && (errors.Is(err, errCRCIgnored) || status == http.StatusBadRequest || status == http.StatusNotImplemented) {
 			c.crc.passed.Store(false) // the server may have been replaced

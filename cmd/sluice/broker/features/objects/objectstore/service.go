@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -37,6 +38,8 @@ type rejection struct {
 	missing bool
 	// staleKeys means that the store does not know the keys or their token. Status 401 always does.
 	staleKeys bool
+	// full means that the store has no space for a write.
+	full bool
 	// diagnosis names the setting that is probably wrong, if any.
 	diagnosis string
 	// text is the server's own, and may repeat a credential.
@@ -62,11 +65,16 @@ func (s *service) attempt(ctx context.Context, op, key string, do func() error) 
 		if urlErr := new(*url.Error); errors.As(err, urlErr) {
 			err = (*urlErr).Err
 		}
+		if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
+			err = fmt.Errorf("%w; set sluice.remote.ca.file to the certificate of its CA", err)
+		}
 		return fmt.Errorf("%s %s at sluice.remote.endpoint %s: %w", op, key, s.endpoint, err)
 	case r.missing && r.status == http.StatusNotFound && op == "get":
 		return fmt.Errorf("%s: %w", key, bucket.ErrNotFound)
 	case r.missing && r.status == http.StatusNotFound && op == "delete":
 		return nil
+	case r.full:
+		return fmt.Errorf("%s %s: %w; raise its quota (%.200q)", op, key, bucket.ErrFull, s.keys.current().redact(used.redact(r.text)))
 	case r.diagnosis == "":
 		r.diagnosis = fmt.Sprintf("status %d from sluice.remote.endpoint %s", r.status, s.endpoint)
 	}

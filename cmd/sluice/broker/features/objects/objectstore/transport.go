@@ -28,6 +28,7 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil || resp.StatusCode/100 != 2 {
 		return resp, err
 	}
+	storeHeader(r.Context(), resp)
 	switch status, lists := resp.StatusCode, r.URL.Query().Has("list-type"); {
 	case lists && status == http.StatusOK:
 		if err := checkPage(resp); err != nil {

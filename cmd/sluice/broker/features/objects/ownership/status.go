@@ -1,17 +1,20 @@
 package ownership
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/bucket"
 )
 
 // State is a node's view of the ownership.
 type State string
 
-// The states. Foreign and Missing need an operator.
+// The states. Foreign, Missing and Full need an operator.
 const (
 	Owned       State = "owned"
 	Confirming  State = "confirming" // after a start, or while the controller claims an empty prefix
@@ -19,6 +22,7 @@ const (
 	Foreign     State = "foreign"
 	Missing     State = "missing"
 	Unreachable State = "unreachable"
+	Full        State = "full" // the store rejects writes for lack of space
 	BelowLevel  State = "needs-upgrade"
 )
 
@@ -37,6 +41,13 @@ func problem(state State, cause, remedy string) Status {
 
 func unreachable(cause string) Status {
 	return Status{Unreachable, cause, cause, "check the store, and the endpoint and credentials in sluice.remote.*"}
+}
+
+// FullRemedy is all that helps: a deletion without the lease could destroy the objects of a restored cluster.
+const FullRemedy = "raise the bucket's quota or add space first, because deleting topics or records needs writes too; remove no objects by hand"
+
+func isFull(err error) bool {
+	return errors.Is(err, bucket.ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 const stopped = "uploads, backups and the deletion of uploaded local segments are stopped"
@@ -61,6 +72,8 @@ func (s *Service) Status() Status {
 		return Status{State: Confirming}
 	case last.readErr != nil:
 		return unreachable("failed to read from object storage: " + last.readErr.Error())
+	case isFull(last.writeErr):
+		return problem(Full, "object storage is full: "+last.writeErr.Error()+"; "+stopped, FullRemedy)
 	case last.writeErr != nil && last.First:
 		return problem(Unreachable, "object storage has accepted the new object owner, but does not overwrite it: "+last.writeErr.Error()+"; "+stopped,
 			"remove any retention policy or lock from the bucket, and allow overwrites and deletions")
@@ -90,7 +103,7 @@ func (s *Service) Status() Status {
 		return problem(Missing, "sluice.remote.url has no owner object; "+stopped, advice)
 	case s.o.Clock.Steady() > last.ownedAt+2*s.o.Settings.Lease():
 		return problem(Confirming, "no controller renews the ownership of sluice.remote.url; "+stopped,
-			"check that the active controller has the same object storage settings")
+			"check that the active controller has the same object storage settings, and that the bucket is not full")
 	}
 	return Status{State: Confirming}
 }

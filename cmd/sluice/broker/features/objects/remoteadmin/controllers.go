@@ -3,6 +3,7 @@ package remoteadmin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,8 +64,12 @@ func (s *Service) askControllers(ctx context.Context) (problems []health.Problem
 	}
 	own := s.attachment()
 	for _, theirs := range method.CallAll(ctx, s.Peers, nodes, struct{}{}) {
+		remedy := "give that controller the brokers' sluice.remote.* settings and access to the store"
+		if theirs.Value.State == ownership.Full {
+			remedy = ownership.FullRemedy
+		}
 		if text := controllerProblem(theirs.Node, own, theirs.Value); theirs.Err == nil && text != "" {
-			problems = append(problems, unusable(text, "give that controller the brokers' sluice.remote.* settings and access to the store"))
+			problems = append(problems, unusable(text, remedy))
 		}
 		problems = append(problems, theirs.Value.Active...)
 	}
@@ -80,8 +85,8 @@ func controllerProblem(id kafkaproto.NodeID, own, theirs attachment) string {
 		return fmt.Sprintf("controller %d has no %s; %s", id, config.RemoteURLKey, effect)
 	case strings.TrimSuffix(theirs.URL, "/") != strings.TrimSuffix(own.URL, "/"):
 		return fmt.Sprintf("controller %d has %s=%.600q, and not %q; %s", id, config.RemoteURLKey, theirs.URL, own.URL, effect)
-	case theirs.State != own.State && (theirs.State == ownership.Unreachable || theirs.State == ownership.Missing):
-		return fmt.Sprintf("controller %d: %.1000s", id, theirs.Problem)
+	case theirs.State != own.State && slices.Contains([]ownership.State{ownership.Unreachable, ownership.Missing, ownership.Full}, theirs.State):
+		return fmt.Sprintf("controller %d: %.1000s", id, strings.TrimSuffix(theirs.Problem, "; "+ownership.FullRemedy))
 	}
 	return ""
 }

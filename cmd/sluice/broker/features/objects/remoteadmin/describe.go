@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 )
 
@@ -27,6 +28,8 @@ type Options struct {
 	Uploader  *tiering.Service
 	Reader    *remote.Reader
 	Backups   *backup.Service
+	// Lifecycle is also nil for a store without rules of its own.
+	Lifecycle bucket.Lifecycle
 }
 
 // Service describes and verifies a broker's object storage.

@@ -24,6 +24,7 @@ var Metrics = []host.Family{
 	{Name: "sluice_remote_local_bytes", Help: "Size on this broker's disk of the led partitions of a tiered topic.", Labels: byTopic},
 	{Name: "sluice_remote_pending_oldest_seconds", Help: "Age of the oldest record that is not uploaded; 0 while uploads are paused.", Labels: byTopic},
 	{Name: "sluice_remote_partitions_failing", Help: "Led partitions with stopped uploads, a stale backup or a bad object.", Labels: byTopic},
+	{Name: "sluice_remote_partitions_expiring", Help: "Led partitions whose objects a lifecycle rule will delete too early.", Labels: byTopic},
 	{Name: "sluice_remote_bad_objects", Help: "Missing or corrupt objects that this broker's reads have found."},
 	{Name: "sluice_remote_owned", Help: "1 while this broker reaches the store and may write to it."},
 	{Name: "sluice_remote_upload_interval_seconds", Help: "The value of sluice.remote.upload.interval.ms."},
@@ -52,8 +53,8 @@ func (s *Service) Collect(sink host.Sink) {
 	sink("sluice_remote_cache_bytes", float64(fetches.DiskBytes), "disk")
 
 	type totals struct {
-		local, remote, pending, failing int64
-		oldest                          time.Duration
+		local, remote, pending, failing, expiring int64
+		oldest                                    time.Duration
 	}
 	topics := make(map[string]totals)
 	for _, p := range s.Uploader.Statuses() {
@@ -65,6 +66,9 @@ func (s *Service) Collect(sink host.Sink) {
 		if p.Stale || p.Stopped != "" || len(p.BadObjects) > 0 {
 			t.failing++
 		}
+		if p.Expiry.Announced() {
+			t.expiring++
+		}
 		topics[p.TP.Topic] = t
 	}
 	for name, t := range topics {
@@ -73,6 +77,7 @@ func (s *Service) Collect(sink host.Sink) {
 		sink("sluice_remote_local_bytes", float64(t.local), name)
 		sink("sluice_remote_pending_oldest_seconds", t.oldest.Seconds(), name)
 		sink("sluice_remote_partitions_failing", float64(t.failing), name)
+		sink("sluice_remote_partitions_expiring", float64(t.expiring), name)
 	}
 	sink("sluice_remote_bad_objects", float64(fetches.BadObjects))
 }

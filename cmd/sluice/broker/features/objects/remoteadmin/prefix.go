@@ -188,16 +188,20 @@ var errRestoring = kafkaproto.Faultf(kerr.PolicyViolation, "a restore is running
 // checkUnused fails if a topic, the newest backup or another cluster may need the objects of a topic id.
 func (s *Service) checkUnused(ctx context.Context, img *meta.Image, id kafkaproto.TopicID) error {
 	last := img.LastBackup()
-	state := s.Ownership.Status().State
+	status := s.Ownership.Status()
 	purge, deleted := purgesByID(img)[id.String()]
 	switch {
 	case img.TopicByID(id) != nil:
 		return kafkaproto.Faultf(kerr.PolicyViolation, "topic %s has this id; sluice topic delete deletes it with its objects", img.TopicByID(id).Name)
 	case img.Restoring() || img.RestoreUsing(id) != nil:
 		return errRestoring
-	case state == ownership.Foreign:
+	case status.State == ownership.Foreign:
 		return kafkaproto.Faultf(kerr.PolicyViolation, "this cluster does not own the prefix; see sluice remote status")
-	case state != ownership.Owned: // The client retries, because a broker confirms the ownership some time after a start or a restore.
+	case status.State == ownership.Full:
+		return kafkaproto.Faultf(kerr.PolicyViolation, "%s", status.Problem)
+	case status.Problem != "":
+		return errors.New(status.Problem)
+	case status.State != ownership.Owned: // The client retries, because a broker confirms the ownership some time after a start or a restore.
 		return bucket.ErrNotOwner
 	case deleted && last.Version > purge.Version:
 		return nil

@@ -56,6 +56,9 @@ func (p *partition) load(ctx context.Context, name bucket.Name) (*bucket.Manifes
 	if to := p.engine.Log().Remote(); err == nil && to.Manifest == name && to.CRC != crc {
 		err = fmt.Errorf("%s has CRC %08x, but the partition has committed %08x", p.key().ManifestKey(name), crc, to.CRC)
 	} else if !remote.IsBad(err) {
+		if err == nil && to.Manifest == name {
+			p.watchListed(m)
+		}
 		return m, crc, err
 	}
 	return nil, 0, &badObject{entry{name: name, manifest: true}, err}
@@ -64,6 +67,9 @@ func (p *partition) load(ctx context.Context, name bucket.Name) (*bucket.Manifes
 func (p *partition) put(ctx context.Context, m *bucket.Manifest) (uint32, error) {
 	m.Partition = p.key()
 	to, err := remote.PutManifest(ctx, p.s.requests, m)
+	if err == nil {
+		p.watchListed(m)
+	}
 	return to.CRC, err
 }
 
@@ -112,7 +118,14 @@ func (p *partition) putObject(ctx context.Context, name bucket.Name, in remote.I
 	nowMs := clock.Stamp(p.s.o.Clock)
 	in.FirstWrittenMs = cmp.Or(in.FirstWrittenMs, nowMs)
 	in.WrittenMs = cmp.Or(in.WrittenMs, nowMs)
-	return remote.PutObject(ctx, p.s.requests, p.key(), name, in)
+
+	var announced *bucket.Expiry
+	in.Announce = func(e bucket.Expiry) { announced = &e }
+	o, err := remote.PutObject(ctx, p.s.requests, p.key(), name, in)
+	if err == nil && announced != nil {
+		p.watchWritten(o, *announced)
+	}
+	return o, err
 }
 
 // merge reads the objects and not the log, which compaction may have changed since (B8).

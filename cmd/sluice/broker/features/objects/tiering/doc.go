@@ -45,7 +45,7 @@
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).
 //
-// Goroutines: a loop, and at most storeWorkers+markWorkers jobs. A Confirmer has a loop and storeWorkers more,
-// and one for each replica that waits for a snapshot.
+// Goroutines: a loop, one that reads expiries, and at most storeWorkers+markWorkers jobs. A Confirmer has a loop and
+// storeWorkers more, and one for each replica that waits for a snapshot.
 // Close cancels them.
 package tiering

@@ -43,6 +43,7 @@ type partition struct {
 	// foundBad are the objects and manifests that sluice remote verify or a follower has found bad.
 	foundBad []bucket.Name
 	peers    map[kafkaproto.NodeID]*peer
+	watched  watchedObject
 }
 
 // measuredBacklog is a backlog, with what it depends on.

@@ -43,6 +43,7 @@ type rig struct {
 	level      feature.Level
 	aged       func(kafkaproto.PartitionID) Aged
 	refresh    func(done func(error))
+	rules      *ruledBucket // wraps bucket, or is nil
 
 	store     *store.Store
 	engine    *engine.Engine
@@ -97,6 +98,9 @@ func (r *rig) start() {
 	o := Options{
 		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Owned: owned, Reader: reader, Confirmer: confirmer,
 		Refresh: r.refresh, Level: level, Aged: r.aged,
+	}
+	if r.rules != nil {
+		o.Store, o.Lifecycle = r.rules, r.rules
 	}
 	if r.detached {
 		r.foreign.Store(true)

@@ -33,7 +33,7 @@ const (
 	closeWait = time.Second
 )
 
-// Options are the surroundings of a Service. Only Random, Reader, Confirmer, Scheduler, KeepFrom, Aged and Pinned may be nil.
+// Options are the surroundings of a Service. Only Random, Lifecycle, Reader, Confirmer, Scheduler, KeepFrom, Aged and Pinned may be nil.
 type Options struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -43,7 +43,9 @@ type Options struct {
 	// Store rejects writes and deletions unless Owned reports true.
 	Store bucket.Store
 	Owned func() bool
-	Level func() feature.Level
+	// Lifecycle is nil for a store without rules of its own.
+	Lifecycle bucket.Lifecycle
+	Level     func() feature.Level
 	// Reader is nil on a broker without a bucket, whose leaders only release the cleaner.
 	Reader    *remote.Reader
 	Confirmer *Confirmer
@@ -101,6 +103,9 @@ func New(o Options) *Service {
 	}
 	s.wake = s.tasks.Loop(s.poll)
 	s.requests = newRequests(o.Store, o.Clock, o.Config)
+	if o.Lifecycle != nil {
+		s.tasks.Loop(s.readExpiries)(0)
+	}
 	return s
 }
 

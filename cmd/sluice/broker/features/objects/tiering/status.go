@@ -36,6 +36,8 @@ type Status struct {
 	FailingFor time.Duration
 	// BadObjects are the keys of missing or corrupt objects that are not repaired.
 	BadObjects []string
+	// Expiry is set if the store will delete an object before the retention of its records ends.
+	Expiry bucket.Expiry
 }
 
 // Counters count this broker's requests since its start.
@@ -147,6 +149,9 @@ func (p *partition) status() (Status, bool) {
 	}
 	if backlog.Bytes > 0 {
 		status.PendingAge = pendingAge(c, backlog.FirstTimestamp, r.emptyAt)
+	}
+	if w := p.watchedObject(); w.isEarly(l) {
+		status.Expiry = w.expiry
 	}
 	if r.writtenMs > 0 {
 		status.LastUpload = time.UnixMilli(r.writtenMs)

@@ -1,0 +1,123 @@
+package tiering
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remotetest"
+)
+
+const day = 24 * time.Hour
+
+// ruledBucket announces that data objects expire some days after the test began. It deletes none.
+type ruledBucket struct {
+	*remotetest.Bucket
+	began       time.Time
+	days, reads atomic.Int64
+}
+
+func (b *ruledBucket) expiry(key string) bucket.Expiry {
+	days := time.Duration(b.days.Load())
+	if days == 0 || !strings.HasSuffix(key, bucket.DataSuffix) {
+		return bucket.Expiry{}
+	}
+	return bucket.Expiry{At: b.began.Add(days * day), Rule: "rule"}
+}
+
+func (b *ruledBucket) Put(ctx context.Context, key string, body bucket.Body) error {
+	err := b.Bucket.Put(ctx, key, body)
+	if err == nil && body.Announce != nil {
+		body.Announce(b.expiry(key))
+	}
+	return err
+}
+
+func (b *ruledBucket) ExpiryOf(_ context.Context, key string) (bucket.Expiry, error) {
+	b.reads.Add(1)
+	return b.expiry(key), nil
+}
+
+func (*ruledBucket) KeepsDeleted(context.Context) (string, error) { return "", nil }
+
+// withRule runs a test on uploaded records, which a rule expires after 30 days.
+func withRule(t *testing.T, tune, test func(*rig)) {
+	t.Helper()
+	withRig(t, func(r *rig) {
+		r.rules = &ruledBucket{Bucket: r.bucket, began: time.Now()}
+		r.rules.days.Store(30)
+		tune(r)
+	}, func(r *rig) {
+		r.produce(5)
+		time.Sleep(3 * interval)
+		test(r)
+	})
+}
+
+func (r *rig) wantExpiring(want bool, when string) {
+	r.t.Helper()
+	if s := r.status(); s.Expiry.Announced() != want || s.Pointer.End == 0 {
+		r.t.Errorf("%s: expiring is %t: %+v", when, !want, s)
+	}
+}
+
+func TestExpiryIsComparedWithRetention(t *testing.T) {
+	for name, c := range map[string]struct {
+		tune  func(*rig)
+		early bool
+	}{
+		"shorter":          {func(r *rig) { r.config.RetentionAge = 29 * day }, false},
+		"longer":           {func(r *rig) { r.config.RetentionAge = 31 * day }, true},
+		"unlimited":        {func(*rig) {}, true},
+		"only a size":      {func(r *rig) { r.config.RetentionBytes = 1 << 20 }, true},
+		"compacted":        {func(r *rig) { r.config.Compact, r.config.RetentionAge = true, day }, true},
+		"compact, deleted": {func(r *rig) { r.config.Compact, r.config.Delete, r.config.RetentionAge = true, true, day }, false},
+	} {
+		withRule(t, c.tune, func(r *rig) { r.wantExpiring(c.early, name) })
+	}
+}
+
+func TestExpiryOfAnIdlePartition(t *testing.T) {
+	withRule(t, func(r *rig) { r.config.RetentionAge = 7 * day }, func(r *rig) {
+		if reads := r.rules.reads.Load(); reads != 0 {
+			t.Errorf("%d reads, although the write has announced a harmless date", reads)
+		}
+		r.config.RetentionAge = 60 * day
+		r.partition().SetConfig(r.config)
+		r.wantExpiring(true, "with a longer retention")
+
+		r.restart()
+		time.Sleep(3 * interval)
+		r.wantExpiring(true, "after a restart")
+
+		r.rules.days.Store(0)
+		time.Sleep(2 * interval)
+		r.wantExpiring(false, "without the rule")
+
+		p := r.service.byID[r.partition().ID()]
+		if next := p.watchedObject().due - r.service.o.Clock.Steady(); next < expiryReadEvery-2*interval || next > expiryReadEvery {
+			t.Errorf("the next look for a new rule is in %v", next)
+		}
+	})
+}
+
+func TestOneReadStandsForARule(t *testing.T) {
+	withRule(t, func(r *rig) { r.partitions = 8 }, func(r *rig) {
+		before := r.rules.reads.Load()
+		time.Sleep(5 * interval)
+		if reads := r.rules.reads.Load() - before; reads > 6 {
+			t.Errorf("%d reads in 5 rounds", reads)
+		}
+
+		r.rules.days.Store(0)
+		time.Sleep(2 * interval)
+		for _, s := range r.service.Statuses() {
+			if s.Expiry.Announced() {
+				t.Errorf("without the rule: %+v", s)
+			}
+		}
+	})
+}
