@@ -26,6 +26,7 @@ import (
 type topicErase struct {
 	form, keyFormat          string
 	check, wait, yes, dryRun bool
+	acceptOldVersions        bool
 	names                    []string // the keys as typed
 	keys                     [][]byte
 	text                     bool // the keys are not encoded
@@ -45,7 +46,9 @@ If the topic has no deadline for that (max.compaction.lag.ms), the command write
 Write a key that has a schema as consume prints it.
 --check reads the topic's files on every broker and in the bucket. It exits with 0 if no value is left, with 1 if
 one is, and with 6 if a place could not be searched. --wait repeats the check until none is left, until someone
-must act, or until an explicit --timeout.`,
+must act, or until an explicit --timeout.
+Old versions of objects are not searched, so a bucket with versioning or soft delete also gives 6, if the topic has
+had objects in it. --accept-old-versions leaves those to the bucket's own rules.`,
 		Example: `  sluice topic erase profiles ada bob           # prompts for confirmation
   sluice topic erase profiles ada bob --check   # where are the values still stored?
   sluice topic erase profiles ada --yes --wait`,
@@ -69,6 +72,7 @@ must act, or until an explicit --timeout.`,
 	f := cmd.Flags()
 	f.BoolVar(&o.check, "check", false, "write nothing; report where values are still stored and when they will be gone")
 	f.BoolVar(&o.wait, "wait", false, "wait until no value is stored")
+	f.BoolVar(&o.acceptOldVersions, "accept-old-versions", false, "pass the check although the bucket keeps old versions of objects")
 	f.StringVar(&o.keyFormat, "key-format", "text", "encoding of KEY: text, hex, base64, int32 or int64")
 	f.BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the effect without changing anything")
@@ -135,8 +139,18 @@ func (e *env) topicErase(ctx context.Context, t erasure.Topic, o *topicErase, bo
 	if err != nil {
 		return err
 	}
-	if len(remnants) > 0 || !isTable(o.form) {
-		if err := showRemnants(e, o, o.form, remnants); err != nil {
+	return e.reportErasure(check, o, remnants, endless)
+}
+
+// reportErasure prints the result of the last check. endless is the error for a topic without a deadline, or nil.
+func (e *env) reportErasure(check *erasure.Check, o *topicErase, remnants []erasure.Remnant, endless error) error {
+	rows := remnants
+	oldVersions, kept := check.OldVersions()
+	if kept && !o.acceptOldVersions {
+		rows = append(slices.Clone(remnants), oldVersions)
+	}
+	if len(rows) > 0 || !isTable(o.form) {
+		if err := showRemnants(e, o, o.form, rows); err != nil {
 			return err
 		}
 	}
@@ -149,8 +163,16 @@ func (e *env) topicErase(ctx context.Context, t erasure.Topic, o *topicErase, bo
 		return failf(exitFailed, "the erasure is not complete")
 	case len(remnants) > 0:
 		return failf(exitUnreachable, "the erasure cannot be confirmed, because some places could not be searched")
+	case kept && !o.acceptOldVersions:
+		return failf(exitUnreachable, "the erasure cannot be confirmed, because the bucket keeps old versions of objects; no value is stored elsewhere. "+
+			"Once a rule of the bucket expires those versions, or if they may stay, add --accept-old-versions")
 	}
-	e.say("no value of %s is stored in topic %s", count(int64(len(o.keys)), "key"), t.Name)
+
+	exception := ""
+	if kept {
+		exception = ", except perhaps in old versions of objects"
+	}
+	e.say("no value of %s is stored in topic %s%s", count(int64(len(o.keys)), "key"), check.Name, exception)
 	return nil
 }
 
@@ -315,12 +337,18 @@ func showRemnants(e *env, o *topicErase, form string, remnants []erasure.Remnant
 		}
 		return at.UTC().Format(time.RFC3339)
 	}
+	partition := func(r remnantRow) string {
+		if r.Partition < 0 {
+			return "(any)"
+		}
+		return fmt.Sprint(r.Partition)
+	}
 	return show(e, form, listing[remnantRow]{
 		untruncated: true,
 		name:        func(r remnantRow) string { return fmt.Sprint(r.Partition) },
 		columns: []column[remnantRow]{
 			{head: "KEY", cell: func(r remnantRow) string { return *cmp.Or(r.Key, new("(any)")) }},
-			{head: "PARTITION", cell: func(r remnantRow) string { return fmt.Sprint(r.Partition) }},
+			{head: "PARTITION", cell: partition},
 			{head: "PLACE", cell: func(r remnantRow) string { return r.Place }},
 			{head: "BROKERS", cell: func(r remnantRow) string { return cmp.Or(ids(r.Brokers), "-") }},
 			{head: "GONE-BY", cell: goneBy},

@@ -27,6 +27,7 @@ func (f *finding) searchFiles(ctx context.Context) (*records.Answer, error) {
 	if f.b.Remote.Enabled() {
 		s.Objects = f.b.Remote.Uploader.Store()
 		s.Uploader = f.b.Remote.Uploader
+		s.Lifecycle = f.b.Remote.Lifecycle
 		s.MayDescribe, s.Administrator = ctx.Value(administratorKey{}).(func(string) bool)
 		state := f.b.Remote.Ownership.Status().State // An unmounted or foreign prefix looks empty.
 		if s.Bucket && state != ownership.Owned && f.b.Controller.Image().RemoteOwner().Established {

@@ -46,6 +46,17 @@ type Check struct {
 	// cleared has the others, to which a producer may have written a key since. Their ends are 0: earlier records need no
 	// second proof, and a busy topic always has some in the write-ahead log.
 	cleared map[int32]kafkaproto.Offset
+	// keepsDeleted outlasts a run, because the objects that were the reason to report it may have been deleted since.
+	keepsDeleted string
+}
+
+// OldVersions returns the place that no run searches, if the topic has had objects in a bucket that keeps deleted data.
+// Its partition is -1, which stands for all.
+func (c *Check) OldVersions() (place Remnant, exists bool) {
+	return Remnant{
+		Key: -1, Partition: -1, Place: "old versions of objects", NeedsAction: true,
+		Note: "the bucket has " + c.keepsDeleted + ", so it can keep the values after their objects are deleted",
+	}, c.keepsDeleted != ""
 }
 
 // Run returns no remnant and no error only if every broker and the bucket were searched.

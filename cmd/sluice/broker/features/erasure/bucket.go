@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 )
@@ -24,6 +25,8 @@ const (
 	needsAlter      = "searching them needs Alter on the cluster"
 	// ownerlessStep precedes the key of an object without a topic, and sorts after the names of a partition's objects.
 	ownerlessStep = "z"
+	// keptDataTimeout bounds four small requests. It need not follow the distance, because it holds 200 round trips of 150 ms.
+	keptDataTimeout = 30 * time.Second
 )
 
 // object is a data object.
@@ -76,6 +79,10 @@ func (p *page) searchPartitionObjects(ctx context.Context, partition int32) erro
 		return err
 	}
 
+	if len(items) > 0 { // A manifest stays after the last data object, and after the end of tiering.
+		p.hadObjects = partition
+	}
+
 	// A leader sweeps once in each delay. Its successor lists the partition within an upload interval.
 	remoteSettings := p.env.Config.Broker().Remote
 	swept := max(2*remoteSettings.DeleteDelay, p.purgeTime()) + remoteSettings.UploadInterval
@@ -106,6 +113,21 @@ func (p *page) searchPartitionObjects(ctx context.Context, partition int32) erro
 		}
 	}
 	return nil
+}
+
+// noteKeptData reports whether the bucket keeps the old versions of the topic's objects, which no search covers (E7).
+func (p *page) noteKeptData(ctx context.Context) {
+	if p.Lifecycle == nil || p.hadObjects < 0 {
+		return
+	}
+	ctx, done := task.WithTimeout(ctx, p.env.Clock, keptDataTimeout)
+	defer done()
+
+	var err error
+	p.result.KeepsDeleted, err = p.Lifecycle.KeepsDeleted(ctx)
+	if err != nil {
+		p.doubt(p.hadObjects, inBucket, "it may keep old versions: "+err.Error())
+	}
 }
 
 // term returns a partition's leader epoch. A broker that does not lead it assumes that every marker applies, which
@@ -149,8 +171,13 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 		purge, deleted := purges[o.where.Topic]
 		goesSoon := deleted && purge.PurgedMs == 0 // The second pass comes a day later.
 
+		related := owner != "" && (p.isRelated(owner) || p.isRelated(names.Origins(o.where.Topic)...))
+		if related {
+			p.hadObjects = 0
+		}
+
 		switch {
-		case owner != "" && !p.isRelated(owner) && !p.isRelated(names.Origins(o.where.Topic)...):
+		case owner != "" && !related:
 		case p.Administrator:
 			if p.due(ctx, 0, ownerlessStep+o.Key) {
 				p.searchOwnerlessObject(ctx, o, owner, goesSoon)

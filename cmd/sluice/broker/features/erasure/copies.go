@@ -84,6 +84,7 @@ func (p *page) searchCopy(ctx context.Context, o object) bool {
 		return true
 	}
 
+	p.hadObjects = 0
 	place := inCopy
 	if p.isOrigin(t) {
 		place = inOrigin

@@ -11,6 +11,7 @@
 //	    a finding only if it has a value of a key, or cannot be searched, and no backup gives it another name.
 //	E5  A key with a JSON Schema is compared by value, so each of its spellings is a finding.
 //	E6  The objects of a topic's restored copies and of its source are searched with it. A running restore of it is a finding.
+//	E7  Old versions of objects are not searched. If the topic has had objects, the result says whether the store keeps them.
 //
 // It starts no goroutine.
 package erasure

@@ -45,6 +45,8 @@ type Search struct {
 	// Objects is nil without object storage.
 	Objects  bucket.Store
 	Uploader *tiering.Service
+	// Lifecycle is nil unless the store can keep deleted data.
+	Lifecycle bucket.Lifecycle
 	// Administrator is true if the caller may search the objects of deleted topics.
 	Administrator bool
 	// MayDescribe reports whether an administrator may learn the name of a topic. It is nil for other callers.
@@ -65,6 +67,8 @@ type page struct {
 	last      string // the cursor of the latest step
 	result    ask.FileResult
 	spellings spellings
+	// hadObjects is a partition for which this page has seen objects that may have had the topic's records, or -1.
+	hadObjects int32
 }
 
 // Search returns one page of findings.
@@ -83,6 +87,7 @@ func (f *Files) Search(ctx context.Context, s Search) (*ask.FileResult, error) {
 		return nil, err
 	}
 	p.newest = make(map[partitionKey]int)
+	p.hadObjects = -1
 	p.result.SetAside = true
 	p.settings = p.topic.Settings(f.env.Config)
 	p.result.Broker, p.result.Compacted = f.env.Peers.Self(), p.settings.Compact
@@ -99,6 +104,7 @@ func (f *Files) Search(ctx context.Context, s Search) (*ask.FileResult, error) {
 			search(ctx, partition)
 		}
 	}
+	p.noteKeptData(ctx)
 	return &p.result, ctx.Err()
 }
 
