@@ -73,7 +73,7 @@ func (s *Service) Status() Status {
 	case last.readErr != nil:
 		return unreachable("failed to read from object storage: " + last.readErr.Error())
 	case isFull(last.writeErr):
-		return problem(Full, "object storage is full: "+last.writeErr.Error()+"; "+stopped, FullRemedy)
+		return problem(Full, "failed to renew the ownership of object storage: "+last.writeErr.Error()+"; "+stopped, FullRemedy)
 	case last.writeErr != nil && last.First:
 		return problem(Unreachable, "object storage has accepted the new object owner, but does not overwrite it: "+last.writeErr.Error()+"; "+stopped,
 			"remove any retention policy or lock from the bucket, and allow overwrites and deletions")
