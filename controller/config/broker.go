@@ -206,7 +206,7 @@ func newBroker(l *Layers) *Broker {
 
 		GroupProtocols: newGroupProtocols(r),
 		Share:          newShare(r),
-		Remote:         newRemote(r).withSafeDelay(),
+		Remote:         l.remoteInForce().withSafeDelay(),
 
 		SkipUnreadable: splitList(r.str("sluice.coordinator.skip.unreadable")),
 	}

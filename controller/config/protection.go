@@ -22,7 +22,7 @@ func (t *Topic) DeletesMore(next *Topic) string {
 	switch {
 	case t.Tiering.Enabled && !next.Tiering.Enabled:
 		return RemoteEnableKey
-	case next.Compact && !t.Compact:
+	case next.Compacts() && !t.Compacts():
 		return "cleanup.policy"
 	case next.Compact && next.DeleteRetention < t.DeleteRetention:
 		return "delete.retention.ms"

@@ -3,12 +3,15 @@ package config
 import (
 	"maps"
 	"slices"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/removal"
 )
 
 // KeepsRecords reports whether the removal of a topic setting, or of the broker setting that is its default, can make
-// retention or compaction delete more.
+// retention or compaction delete more. The delete delay counts too, because it keeps the objects that a restore needs.
 func (k *Key) KeepsRecords() bool {
-	if k.Name == RetentionPolicyKey || k.Name == AckedGroupsKey || k.Name == "retention.acked.delay.ms" {
+	if slices.Contains([]string{RetentionPolicyKey, AckedGroupsKey, "retention.acked.delay.ms", DeleteDelayKey}, k.Name) {
 		return true
 	}
 	return slices.ContainsFunc(deletionKeys, func(name string) bool {
@@ -16,6 +19,30 @@ func (k *Key) KeepsRecords() bool {
 		return k.Name == name || slices.ContainsFunc(topicKey.Aliases, func(a Alias) bool { return a.Name == k.Name })
 	})
 }
+
+// WithRemoved returns the layers with the removed broker settings that TopicInForce heeds.
+func (l *Layers) WithRemoved(removed removal.Defaults) *Layers {
+	return &Layers{static: l.static, clusterDefault: l.clusterDefault, broker: l.broker, removed: removed}
+}
+
+// remoteInForce keeps objects for as long as a removed delete delay would.
+func (l *Layers) remoteInForce() Remote {
+	r := newRemote(l.brokerReader())
+	r.DeleteDelay = max(r.DeleteDelay, l.HeldDeleteDelay())
+	return r
+}
+
+// HeldDeleteDelay returns a removed delete delay that is still in force, because it exceeds the present one, or 0.
+func (l *Layers) HeldDeleteDelay() time.Duration {
+	before := NewLayers(l.static, merged(l.removed.Cluster, l.clusterDefault), l.broker)
+	if delay := before.brokerReader().millis(DeleteDelayKey); delay > l.brokerReader().millis(DeleteDelayKey) {
+		return delay
+	}
+	return 0
+}
+
+// Compacts reports whether the cleaner may compact the topic now.
+func (t *Topic) Compacts() bool { return t.Compact && !t.CompactionDelayed }
 
 // TopicInForce is Topic, except that it deletes no record which the removed overrides or broker defaults would keep.
 // All else follows the present settings. So a topic that has lost cleanup.policy=compact is no longer compacted, and one that

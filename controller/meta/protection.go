@@ -121,11 +121,8 @@ func (e *execution) checkProtectedTopic(r AlterResource, change topicConfigRecor
 		return protectedTopic(t.Name, "a request that lifts the protection must set that setting to false and change no other")
 	}
 
-	waiting := t.removal.All()
 	for _, broker := range e.distinctLayers(before, after) {
-		name := cmp.Or(broker.before.Topic(t.Config).DeletesMore(broker.after.Topic(next)),
-			broker.before.TopicInForce(t.Config, waiting).DeletesMore(broker.after.TopicInForce(next, waiting)))
-		if name != "" {
+		if name := broker.deletesMore(t.Config, next, t.removal.All()); name != "" {
 			return protectedTopic(t.Name, name+" cannot be changed to delete more")
 		}
 	}
@@ -163,7 +160,7 @@ func (e *execution) checkProtectedDefaults(change brokerConfigRecord) error {
 
 		overrides := after.TopicByID(t.ID).Config
 		for _, broker := range brokers {
-			if name := broker.before.Topic(overrides).DeletesMore(broker.after.Topic(overrides)); name != "" {
+			if name := broker.deletesMore(overrides, overrides, t.removal.All()); name != "" {
 				return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is protected by %s, and would delete more with this "+
 					"default. Set %s on the topic first.", t.Name, config.ProtectionKey, name)
 			}
@@ -193,6 +190,12 @@ func changesTopicDefault(change brokerConfigRecord) bool {
 // brokerLayers is a broker's defaults before and after a change.
 type brokerLayers struct{ before, after *config.Layers }
 
+// deletesMore names a setting by which a topic deletes more after the change: at once, or when its removals have waited.
+func (b brokerLayers) deletesMore(old, next, waiting map[string]string) string {
+	return cmp.Or(b.before.Topic(old).DeletesMore(b.after.Topic(next)),
+		b.before.TopicInForce(old, waiting).DeletesMore(b.after.TopicInForce(next, waiting)))
+}
+
 // distinctLayers returns the defaults of the brokers, once for all that have the same. The controller's file stands for
 // those that have registered none.
 func (e *execution) distinctLayers(before, after *Image) []brokerLayers {
@@ -214,7 +217,7 @@ func (e *execution) distinctLayers(before, after *Image) []brokerLayers {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		alike := func(other string) bool {
 			return files[name].Equal(files[other]) && maps.Equal(before.BrokerConfig(name), before.BrokerConfig(other)) &&
-				maps.Equal(after.BrokerConfig(name), after.BrokerConfig(other))
+				maps.Equal(after.BrokerConfig(name), after.BrokerConfig(other)) && before.removedDefaults(name).Equal(before.removedDefaults(other))
 		}
 		if slices.ContainsFunc(kept, alike) {
 			continue
@@ -225,9 +228,10 @@ func (e *execution) distinctLayers(before, after *Image) []brokerLayers {
 		if file := files[name]; file != nil {
 			static = file.Static()
 		}
+		waiting := before.removedDefaults(name) // A new value takes precedence over these.
 		all = append(all, brokerLayers{
-			before: config.NewLayers(static, before.BrokerConfig(""), before.BrokerConfig(name)),
-			after:  config.NewLayers(static, after.BrokerConfig(""), after.BrokerConfig(name)),
+			before: config.NewLayers(static, before.BrokerConfig(""), before.BrokerConfig(name)).WithRemoved(waiting),
+			after:  config.NewLayers(static, after.BrokerConfig(""), after.BrokerConfig(name)).WithRemoved(waiting),
 		})
 	}
 	return all

@@ -33,7 +33,11 @@ func (i *Image) BrokerRemoval(name string) *removal.Settings {
 
 // RemovedDefaults returns the removed settings that the topics on a broker still inherit.
 func (i *Image) RemovedDefaults(id kafkaproto.NodeID) removal.Defaults {
-	return removal.Defaults{Cluster: i.BrokerRemoval("").All(), Broker: i.BrokerRemoval(nodeName(id)).All()}
+	return i.removedDefaults(nodeName(id))
+}
+
+func (i *Image) removedDefaults(broker string) removal.Defaults {
+	return removal.Defaults{Cluster: i.BrokerRemoval("").All(), Broker: i.BrokerRemoval(broker).All()}
 }
 
 // Removals returns all that are waiting.

@@ -124,6 +124,53 @@ func TestProtectionCoversWhatARemovalStillKeeps(t *testing.T) {
 	checkErr(t, "the old value", lastError(t, m, onTopic("retention.ms=-1")), "")
 }
 
+func TestProtectionCoversWhatARemovedDefaultStillKeeps(t *testing.T) {
+	m := protectingMachine(t, feature.Level14, nil, "")
+	checkErr(t, "default", lastError(t, m, onBroker("", "log.retention.ms=-1")), "")
+	checkErr(t, "removal", lastError(t, m, onBroker("", "log.retention.ms")), "")
+	checkErr(t, "protection", lastError(t, m, onTopic(config.ProtectionKey+"=true")), "")
+
+	checkErr(t, "the topic's value", lastError(t, m, onTopic(fmt.Sprint("retention.ms=", week.Milliseconds()))), "POLICY_VIOLATION")
+	checkErr(t, "a default", lastError(t, m, onBroker("", fmt.Sprint("log.retention.ms=", week.Milliseconds()))), "POLICY_VIOLATION")
+	checkErr(t, "the old default", lastError(t, m, onBroker("", "log.retention.ms=-1")), "")
+}
+
+func TestProtectionCoversADelayedCompaction(t *testing.T) {
+	m := protectingMachine(t, feature.Level14, map[string]string{"log.cleanup.policy": "compact"}, "cleanup.policy=delete retention.ms=-1")
+	checkErr(t, "removal", lastError(t, m, onTopic("cleanup.policy")), "")
+	checkErr(t, "protection", lastError(t, m, onTopic(config.ProtectionKey+"=true")), "")
+
+	checkErr(t, "compaction", lastError(t, m, onTopic("cleanup.policy=compact")), "POLICY_VIOLATION")
+	checkErr(t, "another setting", lastError(t, m, onTopic("segment.ms=1000")), "")
+	checkErr(t, "the old value", lastError(t, m, onTopic("cleanup.policy=delete")), "")
+}
+
+func TestRemovedDeleteDelayKeepsObjects(t *testing.T) {
+	const usual = 15 * time.Minute
+	m := protectingMachine(t, feature.Level14, nil, "")
+	step := func(change AlterResource, want time.Duration) {
+		t.Helper()
+		checkErr(t, "change", lastError(t, m, change), "")
+		r := config.NewResolver(m.env.Static)
+		r.SetDynamic(m.image.BrokerConfig(""), nil, m.image.RemovedDefaults(1))
+		if got := r.Broker().Remote.DeleteDelay; got != want {
+			t.Errorf("the delay is %v, want %v", got, want)
+		}
+	}
+
+	step(onBroker("", config.DeleteDelayKey+"=3600000"), time.Hour)
+	step(confirmed(onBroker("", config.DeleteDelayKey)), usual)
+	step(onBroker("", config.DeleteDelayKey+"=3600000"), time.Hour)
+	step(onBroker("", config.DeleteDelayKey), time.Hour)
+	step(onBroker("", config.DeleteDelayKey+"=600000"), 10*time.Minute)
+	step(onBroker("", config.DeleteDelayKey), usual)
+
+	step(onBroker("", config.DeleteDelayKey+"=3600000"), time.Hour)
+	step(onBroker("", config.DeleteDelayKey), time.Hour)
+	m.do(t, AlterConfigs{Complete: m.image.Removals()})
+	step(onBroker("", "max.connections=9"), usual)
+}
+
 func TestRemovedDefaultsKeepRecords(t *testing.T) {
 	m := protectingMachine(t, feature.Level14, nil, "")
 	checkErr(t, "defaults", lastError(t, m, onBroker("", "log.retention.ms=1209600000"), onBroker("2", "log.retention.ms=-1")), "")

@@ -66,8 +66,8 @@ func TestRemovedRetentionKeepsRecords(t *testing.T) {
 		s.Holds("scratch", 0, 10)
 		s.Holds("script", 0, 10)
 
-		s.Sluice("topic alter ledger script -c retention.ms=-1")
-		s.Sluice("topic alter scratch -c retention.ms=8000")
+		s.Expect(0, "^changed [^\n]*\n(changed [^\n]*\n)?$", "topic alter ledger script -c retention.ms=-1")
+		s.Expect(0, "this deletes .*older than retention.ms=8000", "topic alter scratch -c retention.ms=8000")
 		cleared()
 		awaitEmpty(s, "scratch")
 		s.Holds("ledger", 0, 10)
@@ -94,6 +94,8 @@ func TestRemovedRetentionEndsAfterADay(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		s.Holds("ledger", 0, 10)
 		s.Holds("inherits", 0, 10)
+
+		s.Expect(0, "records of inherits that are older than retention.ms=8000", "config set broker log.retention.ms=8000 --dry-run")
 
 		cleared := s.Problem("deletion_delayed")
 		time.Sleep(4 * time.Minute)

@@ -335,7 +335,16 @@ func TestLongerDeleteDelayBuysTime(t *testing.T) {
 		r.Holds("deleted", 0, 10)
 		r.Holds("copy", 0, 10)
 
+		// Without a confirmation, the old value lasts for a day.
 		r.Expect(0, "this deletes .*"+shortDelay, "config set broker --unset sluice.remote.delete.delay.ms")
+		r.Sluice(resumePurges)
+		cleared := r.Problem("deletion_delayed")
+		time.Sleep(30 * time.Second)
+		r.Sluice("topic restore trimmed --as later --yes --backup " + before)
+		r.Holds("later", 0, 10)
+
+		r.Expect(0, "this deletes .*"+shortDelay, "config set broker "+shortDelay)
+		cleared()
 		r.Sluice(resumePurges)
 		r.awaitPurged(deleted)
 		r.awaitPurged(trimmed)

@@ -45,8 +45,25 @@ func (b *Broker) describeConfigs(r *Request) {
 			rr.ErrorMessage = kmsg.StringPtr("") // as Kafka answers, not null
 		}
 		rr.Configs = d.configs
+		if d.err == nil && calls.Removed.Has(&ask.UnknownTags) {
+			b.markRemoved(rr)
+		}
 	}
 	r.Respond(resp)
+}
+
+// markRemoved adds the removed settings that still keep records.
+func (b *Broker) markRemoved(rr *kmsg.DescribeConfigsResponseResource) {
+	img := b.Controller.Image()
+	defaults := img.RemovedDefaults(b.NodeID)
+	removed := calls.RemovedSettings{Broker: defaults.Broker, Cluster: defaults.Cluster}
+	if t := img.Topic(rr.ResourceName); t != nil && rr.ResourceType == kmsg.ConfigResourceTypeTopic {
+		removed.Topic = t.Removal().All()
+	}
+
+	if len(removed.Topic)+len(removed.Broker)+len(removed.Cluster) > 0 {
+		calls.Removed.Put(&rr.UnknownTags, removed)
+	}
 }
 
 // description is the response for one resource.

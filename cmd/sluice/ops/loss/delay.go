@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/controller/config"
@@ -37,10 +38,34 @@ func ofDeleteDelay(ctx context.Context, c *ops.Client, r settings.Resource, ops 
 	if ops[at].Op == kadm.DeleteConfig {
 		next = millis(inherited(delay))
 	}
-	if url == nil || *url == "" || next == 0 || next >= now {
+	if url == nil || *url == "" || next == 0 {
+		return nil, nil
+	}
+
+	if next >= now && ops[at].Op == kadm.SetConfig {
+		if now, err = removedDeleteDelay(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	if next >= now {
 		return nil, nil
 	}
 	return []string{fmt.Sprintf("the objects from which a restore can undo a deletion older than %s=%d", config.DeleteDelayKey, next)}, nil
+}
+
+// removedDeleteDelay returns a removed value that still keeps objects, or 0.
+func removedDeleteDelay(ctx context.Context, c *ops.Client) (int64, error) {
+	cluster := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ConfigNames: []string{config.DeleteDelayKey}}
+	calls.Removed.Ask(&cluster.UnknownTags)
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = append(req.Resources, cluster)
+
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil || len(resp.Resources) == 0 {
+		return 0, err
+	}
+	removed, _ := calls.Removed.Get(&resp.Resources[0].UnknownTags) // Without the tag, no removal waits.
+	return millis(new(removed.Cluster[config.DeleteDelayKey])), nil
 }
 
 // inherited returns the value of a broker setting without its dynamic values.

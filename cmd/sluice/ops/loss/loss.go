@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
@@ -55,13 +56,13 @@ func ofTopics(ctx context.Context, c *ops.Client, r settings.Resource, edits []k
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic && touches(func(key string) bool { return slices.Contains(retentionKeys, key) }):
 		named = []string{name}
-		judge = func(_ int32, s stack) []risk { return risks(s.inForce(), s.alterTopic(edits).inForce()) }
+		judge = func(_ int32, s stack) []risk { return s.risksOf(s.alterTopic(edits)) }
 	case kind == kmsg.ConfigResourceTypeBroker && touches(isDefault):
 		judge = func(broker int32, s stack) []risk {
 			if id >= 0 && broker != id {
 				return nil
 			}
-			return risks(s.inForce(), s.alterBroker(edits, id < 0).inForce())
+			return s.risksOf(s.alterBroker(edits, id < 0))
 		}
 	case kind == kmsg.ConfigResourceTypeGroupConfig && touches(isShareKey):
 		old, next, err := shareSettings(ctx, c, r, edits)
@@ -202,9 +203,11 @@ func describeAt(ctx context.Context, broker kmsg.Requestor, topics []kadm.TopicD
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.IncludeSynonyms = true
 		for _, t := range some {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+			resource := kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Topic, ConfigNames: append(slices.Clip(retentionKeys), config.ViewSource),
-			})
+			}
+			calls.Removed.Ask(&resource.UnknownTags)
+			req.Resources = append(req.Resources, resource)
 		}
 		attempt, cancel := ops.Optional(ctx) // A broker that has just failed can still be listed.
 		resp, err := req.RequestWith(attempt, broker)
@@ -220,6 +223,7 @@ func describeAt(ctx context.Context, broker kmsg.Requestor, topics []kadm.TopicD
 				return nil, ops.Explain("settings of topic "+r.ResourceName, err, "")
 			default:
 				if s := stackOf(r.Configs, empty); s.topic[config.ViewSource] == "" { // A view stores nothing.
+					s.removed, _ = calls.Removed.Get(&r.UnknownTags) // Without the tag, no removal waits.
 					all[r.ResourceName] = &s
 				}
 			}

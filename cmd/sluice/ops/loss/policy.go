@@ -10,7 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/removal"
 )
 
 // retentionKeys are the topic settings that decide which records are deleted.
@@ -31,12 +33,29 @@ func isDefault(name string) bool {
 type stack struct {
 	topic, broker, cluster map[string]string
 	static                 *config.Static
+	// removed still keep records, unless their settings have a value.
+	removed calls.RemovedSettings
 }
 
 func (s stack) layers() *config.Layers { return config.NewLayers(s.static, s.cluster, s.broker) }
 
-func (s stack) inForce() *config.Topic {
-	t := s.layers().Topic(s.topic)
+// inForce returns the settings that apply once no removal waits.
+func (s stack) inForce() *config.Topic { return withSuspension(s.layers().Topic(s.topic)) }
+
+// delayed returns the settings that apply until then.
+func (s stack) delayed() *config.Topic {
+	defaults := removal.Defaults{Cluster: s.removed.Cluster, Broker: s.removed.Broker}
+	t := s.layers().WithRemoved(defaults).TopicInForce(s.topic, s.removed.Topic)
+	t.Compact = t.Compacts()
+	return withSuspension(t)
+}
+
+// risksOf returns the risks of a change to next. An explicit value also ends the delay of a removed one.
+func (s stack) risksOf(next stack) []risk {
+	return append(risks(s.inForce(), next.inForce()), risks(s.delayed(), next.delayed())...)
+}
+
+func withSuspension(t *config.Topic) *config.Topic {
 	if t.CleanupSuspended {
 		t.RetentionAge, t.RetentionBytes = -1, -1
 		t.MinCompactionLag, t.AckedDelay = math.MaxInt64, math.MaxInt64

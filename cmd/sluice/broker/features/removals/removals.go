@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -122,15 +123,31 @@ func (w *watcher) Problems() []health.Problem {
 		l.topics = append(l.topics, t.Name)
 	}
 
-	var all []health.Problem
+	all := w.heldDeleteDelay(cluster)
 	for _, l := range losses {
 		all = append(all, health.Problem{
 			Kind: "deletion_delayed", Topics: l.topics,
-			Text:   fmt.Sprintf("a client removed %.500s, so more records are deleted from %s", l.settings, deadline(l.atMs)),
-			Remedy: "to keep the records, set those values again, also in the tool that removed them; any other explicit value of those settings deletes by that value at once",
+			Text: fmt.Sprintf("a client removed %.500s, so more records are deleted from %s", l.settings, deadline(l.atMs)),
+			Remedy: "to keep the records, set those values again, also in the tool that removed them; any other explicit value of those settings deletes by that value at once, " +
+				"and a protection does not prolong the delay",
 		})
 	}
 	return all
+}
+
+// heldDeleteDelay reports a removed delete delay that still keeps objects.
+func (w *watcher) heldDeleteDelay(cluster *removal.Settings) []health.Problem {
+	delay := w.env.Config.Layers().HeldDeleteDelay()
+	if cluster == nil || delay == 0 || w.env.Config.Broker().Remote.URL == "" {
+		return nil
+	}
+
+	return []health.Problem{{
+		Kind: "deletion_delayed",
+		Text: fmt.Sprintf("a client removed %s=%d, so a restore can undo fewer deletions from %s",
+			config.DeleteDelayKey, delay.Milliseconds(), deadline(cluster.AtMs)),
+		Remedy: "to keep the objects, set that value again, also in the tool that removed it; any other explicit value acts at once",
+	}}
 }
 
 // describe returns the settings and the earliest time of the removals that are not nil.
