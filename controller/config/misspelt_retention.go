@@ -26,6 +26,20 @@ func (s *Static) MisspeltRetentions() map[string]string {
 	return found
 }
 
+// DecidingKey returns the key with a value that decides in place of an unset broker key, or "" if the default does.
+func (s *Static) DecidingKey(name string) string {
+	for _, topicKey := range deletionKeys {
+		key, _ := TopicKey(topicKey)
+		if !slices.ContainsFunc(key.Aliases, func(a Alias) bool { return a.Name == name }) {
+			continue
+		}
+		if at := slices.IndexFunc(key.Aliases, func(a Alias) bool { return s.values[a.Name] != "" }); at >= 0 {
+			return key.Aliases[at].Name
+		}
+	}
+	return ""
+}
+
 // defaultDeletes reports whether a broker key decides which records are deleted, and is neither set nor overridden.
 func (s *Static) defaultDeletes(name string) bool {
 	for _, topicKey := range deletionKeys {

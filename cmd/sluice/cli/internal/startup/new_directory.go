@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -69,6 +70,9 @@ func (r *reading) checkAccess(s *config.Static) {
 	}
 }
 
+// retentionUnits are by the end of a key. The same number in the right key could mean far less than in the misspelt one.
+var retentionUnits = map[string]string{".ms": " in milliseconds", ".minutes": " in minutes", ".hours": " in hours", ".bytes": " in bytes"}
+
 // checkRetention rejects an unknown key that seems to decide which records are kept.
 func (r *reading) checkRetention(s *config.Static) {
 	meant := s.MisspeltRetentions()
@@ -78,12 +82,12 @@ func (r *reading) checkRetention(s *config.Static) {
 		}
 
 		r.explain(name)
-		unit := ""
-		if strings.HasSuffix(meant[name], ".ms") { // The same number in the new key could mean far less.
-			unit = " in milliseconds"
+		deciding := "the default"
+		if key := s.DecidingKey(meant[name]); key != "" {
+			deciding = r.asWritten(key)
 		}
-		text := fmt.Sprintf("%s is not read, so the default would decide which records are deleted: set %s%s instead, or remove it",
-			r.asWritten(name), r.spell(meant[name], name), unit)
+		text := fmt.Sprintf("%s is not read, so %s would decide which records are deleted: set %s%s instead, or remove it",
+			r.asWritten(name), deciding, r.spell(meant[name], name), retentionUnits[path.Ext(meant[name])])
 		r.unlessUsed = append(r.unlessUsed, config.Warning{Key: name, Text: text, Ignored: true}) // as the warning that it replaces
 	}
 }
