@@ -85,3 +85,39 @@ func TestWarningOfTheSizeLimit(t *testing.T) {
 		cleared()
 	})
 }
+
+func TestWarningOfShareGroups(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := startWithRetention(t, 3)
+		s.Sluice("queue create jobs -p 1")
+		s.Sluice("topic alter jobs -c retention.ms=60000 --yes")
+		s.Sluice("topic create t -p 1 -c retention.ms=60000")
+		s.Sluice("group seek stopped --share --topic t --to start")
+		s.Sluice("group seek finished --share --topic t --to start")
+		s.Sluice("produce jobs", "unread")
+		s.Sluice("produce t", "unread")
+		s.Sluice("consume t --share -g finished -n 1")
+
+		warned := func() (groups string) {
+			health := fmt.Sprint(s.Health())
+			for _, name := range []string{"finished", "jobs", "stopped"} {
+				if strings.Contains(health, fmt.Sprintf("group %q loses", name)) {
+					groups += name + " "
+				}
+			}
+			return groups
+		}
+		requireNoWarning(s)
+		s.Poll("the warnings", func() bool { return warned() == "jobs stopped " })
+		s.Expect(0, `problem: .*"jobs" loses unread records to retention.ms in \d+s: jobs/0`, "group describe jobs")
+
+		// A group that retention has overtaken is abandoned, unless it is a queue.
+		s.Await(`"records": *0\b`, "topic describe -o json t")
+		s.Sluice("produce jobs", "later")
+		s.Sluice("produce t", "later")
+		time.Sleep(45 * time.Second)
+		if got := warned(); got != "finished jobs " {
+			t.Errorf("health warns of: %s", got)
+		}
+	})
+}

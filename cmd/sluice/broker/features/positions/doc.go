@@ -3,5 +3,6 @@
 //
 // Below feature level 14 a broker knows only the logs that it leads. The coordinator then keeps the other offsets.
 //
-// Goroutines: the loop of the warning, and one task for each request of the coordinator. Both start one for each leader.
+// Goroutines: the loop of the warning, and one task for each request of the coordinator. Both start one for each leader,
+// and the loop up to 16 for share groups.
 package positions

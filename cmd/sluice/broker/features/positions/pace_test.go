@@ -1,9 +1,11 @@
 package positions
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -27,5 +29,20 @@ func TestPace(t *testing.T) {
 			t.Errorf("sample %d: %+v, behind: %t", i, got, behind)
 		}
 		p = next
+	}
+}
+
+func TestPositionsBeyondTheBoundCountAsStopped(t *testing.T) {
+	var s Service
+	all := make([]watched, maxPaces+5)
+	for round := range kafkaproto.Offset(3) {
+		for i := range all { // All keep up.
+			all[i] = watched{position: position{group: strconv.Itoa(i)}, offset: 10 * round}
+		}
+
+		behind, readers := s.sample(all, group.Bounds{{}: {End: 10*round + 10}}, time.Duration(round+1)*time.Second, time.Minute)
+		if len(s.paces) != maxPaces || len(behind) != 5 || behind[0] != all[maxPaces] || readers[0].Read != 0 {
+			t.Fatalf("round %d: %d paces, and %d positions are behind", round, len(s.paces), len(behind))
+		}
 	}
 }

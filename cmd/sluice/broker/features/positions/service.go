@@ -23,8 +23,10 @@ var Feature = host.Feature{Name: "positions of groups", Start: start}
 // Service asks the leaders of partitions on behalf of this broker's groups, and responds to the other coordinators.
 type Service struct {
 	host.Quiet
-	env      *host.Env
-	paces    paces // used only by the loop
+	env   *host.Env
+	paces paces // used only by the loop
+	// reached has the start offsets of share groups, apart from what retention has added. Only the loop uses it.
+	reached  map[position]kafkaproto.Offset
 	problems atomic.Pointer[[]health.Problem]
 }
 

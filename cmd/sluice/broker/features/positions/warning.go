@@ -40,6 +40,8 @@ type watched struct {
 	position
 	topic  string
 	offset kafkaproto.Offset
+	// mayBeAbandoned is set for a share group that is no queue. See withoutAbandoned.
+	mayBeAbandoned bool
 }
 
 // round samples the groups of this coordinator, and asks the leaders about those that are behind.
@@ -51,7 +53,7 @@ func (s *Service) round(ctx context.Context) time.Duration {
 		return s.interval()
 	}
 
-	all := s.watch(groups)
+	all := slices.Concat(s.watch(groups), s.watchShares(ctx, groups))
 	var ids []kafkaproto.PartitionID
 	listed := make(map[kafkaproto.PartitionID]bool)
 	for _, w := range all {
@@ -61,7 +63,8 @@ func (s *Service) round(ctx context.Context) time.Duration {
 		}
 	}
 
-	behind, readers := s.sample(all, s.bounds(ctx, ids))
+	bounds := s.bounds(ctx, ids)
+	behind, readers := s.sample(s.withoutAbandoned(all, bounds), bounds, s.env.Clock.Steady(), windowRounds*s.interval())
 	losses := askLeaders(ctx, s.env, methodLosses, readers, func(r reader) partition { return r.Partition })
 	s.problems.Store(new(problemsOf(behind, losses)))
 	return s.interval()
@@ -91,8 +94,8 @@ func (s *Service) isLimited(t *meta.Topic) bool {
 }
 
 // sample updates the paces, and returns the positions that are behind with their queries.
-func (s *Service) sample(all []watched, bounds group.Bounds) (behind []watched, readers []reader) {
-	now, window, next := s.env.Clock.Steady(), windowRounds*s.interval(), make(paces)
+func (s *Service) sample(all []watched, bounds group.Bounds, now, window time.Duration) (behind []watched, readers []reader) {
+	next := make(paces)
 	for _, w := range all {
 		log, known := bounds[w.id]
 		if !known || max(w.offset, log.Start) >= log.End {
