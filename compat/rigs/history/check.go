@@ -166,7 +166,7 @@ func (c *checker) realTime(p Place) {
 // committed is the first half of K7.
 func (c *checker) committed(p Place) {
 	var commits, answers []Answer
-	tried := map[int64]bool{-1: true, 0: true} // The coordinator stores the start of a partition that was empty.
+	tried := map[int64]bool{-1: true}
 	for _, x := range c.h.Commits {
 		if x.Place != p {
 			continue
@@ -182,13 +182,21 @@ func (c *checker) committed(p Place) {
 	for _, a := range c.h.Committed {
 		if a.Place == p {
 			answers = append(answers, a)
-			if !tried[a.Offset] {
+			if !tried[a.Offset] && !c.isStart(a) {
 				c.fail("commit invented", p, "%d is committed, which no member sent", a.Offset)
 			}
 		}
 	}
 	late := func(offset, later int64) bool { return c.arrivedLate(p, offset, later) }
 	c.neverBack("commit lost", append(commits, answers...), answers, "the committed offset", late)
+}
+
+// isStart reports whether an answer can be the start of a partition that was empty when the group began, as all are.
+// The coordinator stores that with the group's first commit, in any partition, and never over a commit.
+func (c *checker) isStart(a Answer) bool {
+	commits := slices.ContainsFunc(c.h.Commits, func(x Commit) bool { return x.Start < a.End })
+	replaced := slices.ContainsFunc(c.h.Commits, func(x Commit) bool { return x.Place == a.Place && x.OK && x.End < a.Start })
+	return a.Offset == 0 && commits && !replaced
 }
 
 // arrivedLate reports whether a commit of offset had an attempt without a response, and was stored after the commit of later.

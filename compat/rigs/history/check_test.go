@@ -270,3 +270,22 @@ func TestRecordsNameThemselves(t *testing.T) {
 		t.Error("a record of another partition is taken for one of this")
 	}
 }
+
+func TestOffsetZeroMustBeAStart(t *testing.T) {
+	quiet, busy := Place{"t", 0}, Place{"t", 1}
+	for at, genuine := range map[int64]bool{1: false, 15: true, 25: false} {
+		h := &History{
+			Commits: []Commit{
+				{Place: busy, Offset: 3, Start: 10, End: 11, OK: true},
+				{Place: quiet, Offset: 1, Start: 20, End: 21, OK: true},
+			},
+			Committed: []Answer{{Place: quiet, Start: at, End: at + 1}},
+			Final:     map[Place]Log{quiet: {}},
+		}
+
+		found := Check(h)
+		if invented := slices.ContainsFunc(found, func(v Violation) bool { return v.Rule == "commit invented" }); invented == genuine {
+			t.Errorf("at %d: %v", at, found)
+		}
+	}
+}

@@ -21,7 +21,8 @@
 //	K4  Offsets are dense, from 0 to the end: no gap, none used twice.
 //	K5  A record whose sending began after another was acknowledged has the higher offset.
 //	K6  What any reader saw is in the log at the end, and a reader skips nothing and repeats nothing.
-//	K7  A committed offset never goes back and is 0 or was sent by a member; members resume from it, neither earlier nor later. Only a commit
+//	K7  A committed offset never goes back and was sent by a member, or is the start 0 between the group's first commit
+//	    and the partition's. Members resume from it, neither earlier nor later. Only a commit
 //	    that got no response may take effect after later ones, as in Kafka: TCP can deliver it after a partition.
 //	    __consumer_offsets must then show that order, unless compaction has removed the evidence.
 //	K8  The latest offset that a client was told never goes back.
