@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
 const dayMs = 24 * 3600 * 1000
@@ -61,6 +62,18 @@ func (r *logRig) commitAlone(u *usage.User, group, topic string, offset kafkapro
 	codes, _ := r.replies[r.submit(in)].([]int16)
 	clear(r.replies)
 	return slices.Equal(codes, make([]int16, partitions))
+}
+
+// mirror creates a mirror and its copy of a topic with three partitions.
+func (r *logRig) mirror(topic string) {
+	r.execute(meta.ChangeMirror{Mirror: meta.Mirror{Name: "m", State: mirrors.Active, Pattern: ".*", Source: mirrors.Source{Brokers: []string{"a:9092"}}}})
+	r.execute(meta.SyncMirror{Mirror: "m", Version: r.image.Mirror("m").Version, Topic: topic, Partitions: 3})
+}
+
+func (r *logRig) promote() {
+	m := *r.image.Mirror("m")
+	m.State = mirrors.Promoted
+	r.execute(meta.ChangeMirror{Mirror: m})
 }
 
 func (r *logRig) wantGroups(want ...string) {
@@ -125,6 +138,28 @@ func TestExplicitRetentionExpiresOffsets(t *testing.T) {
 	r.reload()
 	r.advance(dayMs)
 	r.wantGroups()
+}
+
+func TestCopiedOffsetsExpireUntilThePromotion(t *testing.T) {
+	r := newLogRig(t, feature.Level14, shard.Classic)
+	r.mirror("u")
+	copyOffset := func(group string) {
+		r.submit(&commitInput{group: group, generation: -1, retention: -1, seek: true, copies: true, mirrored: true, partitions: []shard.CommitPartition{
+			{Topic: "u", TopicID: r.image.Topic("u").ID, Offset: 7},
+		}})
+	}
+
+	copyOffset("copy")
+	r.commitAlone(nil, "local", "u", 7, 1)
+	r.advance(6 * dayMs)
+	r.wantGroups("copy", "local")
+	r.advance(2 * dayMs)
+	r.wantGroups("local")
+
+	copyOffset("promoted")
+	r.promote()
+	r.advance(8 * dayMs)
+	r.wantGroups("local", "promoted")
 }
 
 func TestAbandonedOffsetsLeaveTheMetrics(t *testing.T) {

@@ -109,7 +109,7 @@ func (m *Machine) recheckSightings(group string) {
 func (m *Machine) updateSightings() {
 	m.recheckCreations()
 	for _, group := range m.recheck {
-		m.creations.setRunning(group, m.consumes(group))
+		m.followMembers(group)
 		m.forgetLeftStarts(group)
 		if len(m.noted[group]) > 0 && m.commits(group) { // It has subscribed to a topic in which it has offsets.
 			m.storeStarts(group)

@@ -2,11 +2,13 @@ package group
 
 import (
 	"maps"
-	"math"
 	"slices"
 
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/offsets"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 // A topic that is created while a group has members has no record from before the group began. All its partitions count as
@@ -16,31 +18,42 @@ import (
 //	12:00  the group has members, and "orders.us" is created
 //	12:05  a member finds it and subscribes      the group starts at the first record
 //	12:30  another group subscribes              its policy decides, as for any existing topic
+//
+// A new coordinator finds the creations in the metadata, and the times with members in the groups' records (runs.go).
 
 // newTopicMs is twice the interval at which clients look for new topics by default.
 const newTopicMs = 600_000
 
-// creations has the topics that were created lately, and the groups that had members then. It is not stored.
+// waivedHeader is the key of a header of an offset's tombstone (feature level 14). It has the id of a new topic in which a
+// client has deleted the group's offsets.
+const waivedHeader = "start.waived"
+
+// creations has the topics that were created lately, and the groups that had members then.
 type creations struct {
 	image  *meta.Image // has been compared
-	serial int64       // of the latest creation
-	topics map[kafkaproto.TopicID]*creation
+	topics map[kafkaproto.TopicID]creation
 	runs   map[string][]run // by group, in order
+	// claimed has the starts that were given or waived. A restart of the group must not renew them.
+	claimed map[claim]bool
 	// unchecked has the names that recheckCreations has not seen.
 	unchecked []string
 }
 
 type creation struct {
-	serial int64
-	at     int64 // monotonic
-	// claimed has the groups that have been given the start. A restart or a deletion of offsets must not renew it.
-	claimed map[string]bool
+	meta.Creation
+	steady int64 // AtMs by the monotonic clock
 }
 
-// run is a time in which a group had members. It covers the serials above after, up to and including through.
-type run struct{ after, through int64 }
+type claim struct {
+	group string
+	topic kafkaproto.TopicID
+}
 
-const stillRunning = math.MaxInt64
+func newCreations() creations {
+	return creations{
+		image: meta.Empty(), topics: make(map[kafkaproto.TopicID]creation), runs: make(map[string][]run), claimed: make(map[claim]bool),
+	}
+}
 
 // consumes reports whether a group has members that may commit offsets.
 func (m *Machine) consumes(group string) bool {
@@ -48,34 +61,26 @@ func (m *Machine) consumes(group string) bool {
 	return g != nil && m.share.Group(group) == nil && g.Summary().Members > 0
 }
 
-// followImage notes the topics that were created since the last step. Heartbeats keep that short while a group has members.
+// followImage notes the new topics that the metadata has gained since the last step.
 func (m *Machine) followImage() {
 	b := &m.creations
 	old, img := b.image, m.cluster.o.Image()
 	b.image = img
-	if old == nil || old == img || len(b.runs) == 0 {
+	if old == img || len(b.runs) == 0 {
 		return
 	}
 
 	for _, c := range meta.TopicChanges(old, img) {
-		if c.Old != nil || !beginsEmpty(old, img, c.New) {
+		if c.Old != nil || c.New.Creation() == nil {
 			continue
 		}
-		if b.topics == nil {
-			b.topics = make(map[kafkaproto.TopicID]*creation)
-		}
-		b.serial++
-		b.topics[c.New.ID] = &creation{serial: b.serial, at: m.env.Now.Steady}
-		b.unchecked = append(b.unchecked, c.New.Name)
-	}
-}
 
-// beginsEmpty reports whether a topic that img has and old lacks holds only records that are younger than itself.
-func beginsEmpty(old, img *meta.Image, t *meta.Topic) bool {
-	restore := img.TopicRestore(t.Name)
-	restoredAlone := restore != nil && restore.ID == t.ID
-	restoredWithCluster := img.Restoring() || (img.RestoredTopic(t.Name) != nil && old.RestoredTopic(t.Name) == nil)
-	return !t.Internal && !t.IsView() && !restoredAlone && !restoredWithCluster && img.Mirrored(t.Name) == nil
+		created := *c.New.Creation()
+		if ageMs := max(m.env.Now.Wall-created.AtMs, 0); ageMs <= newTopicMs {
+			b.topics[c.New.ID] = creation{Creation: created, steady: m.env.Now.Steady - ageMs}
+			b.unchecked = append(b.unchecked, c.New.Name)
+		}
+	}
 }
 
 // recheckCreations rechecks the groups that had subscribed to a new topic before it existed.
@@ -93,66 +98,69 @@ func (m *Machine) recheckCreations() {
 	}
 }
 
-// claimCreation reports whether a topic is new to a group that has just subscribed to it. It is true at most once.
+// claimCreation reports whether a topic is new to a group that has just subscribed to it. A coordinator says so at most once.
 func (m *Machine) claimCreation(group, topic string, id kafkaproto.TopicID) bool {
 	m.followImage() // The metadata may have changed within the step.
-	created := m.creations.topics[id]
-	if created == nil || created.claimed[group] || m.env.Now.Steady-created.at > newTopicMs || !m.cluster.remembersStart(topic, group) {
+	b := &m.creations
+	created, known := b.topics[id]
+	if !known || b.claimed[claim{group, id}] || m.env.Now.Steady-created.steady > newTopicMs || !m.cluster.remembersStart(topic, group) {
 		return false
 	}
-	if !slices.ContainsFunc(m.creations.runs[group], func(r run) bool { return r.after < created.serial && created.serial <= r.through }) {
+	if !slices.ContainsFunc(b.runs[group], func(r run) bool { return r.covers(created) }) {
 		return false
 	}
 
-	if created.claimed == nil {
-		created.claimed = make(map[string]bool)
-	}
-	created.claimed[group] = true
+	b.claimed[claim{group, id}] = true
 	return true
 }
 
 // release undoes the claim of a group that has stopped before a member had the start.
-func (b *creations) release(group string, id kafkaproto.TopicID) {
-	if created := b.topics[id]; created != nil {
-		delete(created.claimed, group)
-	}
-}
+func (b *creations) release(group string, id kafkaproto.TopicID) { delete(b.claimed, claim{group, id}) }
 
-func (b *creations) setRunning(group string, running bool) {
-	runs := b.runs[group]
-	last := len(runs) - 1
-	switch wasRunning := last >= 0 && runs[last].through == stillRunning; {
-	case running == wasRunning:
-	case running:
-		b.setRuns(group, append(runs, run{after: b.serial, through: stillRunning}))
-	case runs[last].after == b.serial:
-		b.setRuns(group, runs[:last])
-	default:
-		runs[last].through = b.serial
-	}
-}
-
-func (b *creations) setRuns(group string, runs []run) {
-	if len(runs) == 0 {
-		delete(b.runs, group)
+// waiveCreation keeps any coordinator from giving the start of a new topic to a group whose offset was just deleted.
+func (m *Machine) waiveCreation(key offsets.Key, id kafkaproto.TopicID) {
+	if _, isNew := m.creations.topics[id]; !isNew || len(m.creations.runs[key.Group]) == 0 {
 		return
 	}
 
-	if b.runs == nil {
-		b.runs = make(map[string][]run)
+	m.creations.claimed[claim{key.Group, id}] = true
+	m.env.Out.Write(coord.Record{Key: offsets.AppendKey(nil, key), Headers: []batch.RecordHeader{{Key: waivedHeader, Value: id[:]}}})
+}
+
+// replayWaiver follows the tombstone of an offset.
+func (m *Machine) replayWaiver(r *coord.Record) error {
+	key, err := offsets.DecodeKey(r.Key)
+	if err != nil {
+		return err
 	}
-	b.runs[group] = runs
+
+	if id, found := headerOf(r, waivedHeader); found && len(id) == len(kafkaproto.TopicID{}) {
+		m.creations.claimed[claim{key.Group, kafkaproto.TopicID(id)}] = true
+	}
+	return nil
+}
+
+// resumeOffers begins offerMs at the load for the new topics that members already have. They may not ask for offsets again
+// until a rebalance, days later.
+func (m *Machine) resumeOffers() {
+	for group, topics := range m.sighted {
+		for topic, seen := range topics {
+			if g := m.growthOf(group, topic, seen.topic); g.seen != nil && g.known == 0 {
+				m.noteOffer(group, topic, g)
+			}
+		}
+	}
 }
 
 // expire forgets the creations that no group can claim any more, and the runs that cover no other.
 func (b *creations) expire(now int64) {
-	maps.DeleteFunc(b.topics, func(_ kafkaproto.TopicID, created *creation) bool { return now-created.at > newTopicMs })
-	oldest := b.serial + 1
-	for _, created := range b.topics {
-		oldest = min(oldest, created.serial)
-	}
+	maps.DeleteFunc(b.topics, func(_ kafkaproto.TopicID, created creation) bool { return now-created.steady > newTopicMs })
+	maps.DeleteFunc(b.claimed, func(c claim, _ bool) bool {
+		_, isNew := b.topics[c.topic]
+		return !isNew
+	})
 
 	for group, runs := range b.runs {
-		b.setRuns(group, slices.DeleteFunc(runs, func(r run) bool { return r.through < oldest }))
+		b.setRuns(group, slices.DeleteFunc(runs, b.isUseless))
 	}
 }

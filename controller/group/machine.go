@@ -49,8 +49,9 @@ func NewMachine(cfg Config) *Machine { return newMachine(cfg, clusterOf(&Options
 
 func newMachine(cfg Config, c cluster) *Machine {
 	m := &Machine{cfg: cfg, cluster: c, sighted: make(sightings), ended: make(map[kafkaproto.ProducerID]txnEnd)}
+	m.creations = newCreations()
 	m.env = shard.Env{
-		Topics: c.topics, Find: m.find, Changed: m.recheckSightings,
+		Topics: c.topics, Find: m.find, Changed: m.recheckSightings, Headers: m.runHeaders,
 		RecordLimit: func() int { return cfg.recordLimit(c.maxMessageBytes()) },
 	}
 	m.offsets = offsets.New(&m.env)
@@ -115,7 +116,10 @@ func (m *Machine) Deadline() int64 {
 // Apply implements coord.Machine.
 func (m *Machine) Apply(r *coord.Record) error {
 	if offsets.IsKey(r.Key) {
-		return m.offsets.Apply(r)
+		if err := m.offsets.Apply(r); err != nil || r.Value != nil {
+			return err
+		}
+		return m.replayWaiver(r)
 	}
 	k, err := shard.DecodeKey(r.Key)
 	if err != nil {
@@ -125,6 +129,9 @@ func (m *Machine) Apply(r *coord.Record) error {
 		return fmt.Errorf("group %q: %w", k.Group, err)
 	}
 	m.env.Replayed(k.Group, r, membershipBytes+len(r.Value))
+	if k.Name == "" {
+		m.replayRuns(k.Group, r)
+	}
 	return nil
 }
 
@@ -142,11 +149,13 @@ func (m *Machine) Loaded(now coord.Now) {
 		p.Loaded()
 	}
 	m.findConflicts()
+	m.dropUnendedRuns()
 	m.followImage()
 	for _, id := range m.sortedGroups() {
 		m.recheckSightings(id)
 	}
 	m.updateSightings()
+	m.resumeOffers()
 	m.releaseCharges(m.allAbandoned())
 	m.sweepCharges(&m.env)
 	if m.checkTopics != nil {

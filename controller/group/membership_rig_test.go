@@ -62,6 +62,7 @@ func (r *shardRig) must(err error) {
 }
 
 func (r *shardRig) execute(c meta.Command) {
+	r.env.NowMs = r.now.Wall
 	records, _, err := r.image.Execute(c, r.env)
 	r.must(err)
 	r.image, err = r.image.Apply(records...)

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group/internal/wire"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/units"
 )
 
@@ -28,6 +29,7 @@ type commitInput struct {
 	partitions       []shard.CommitPartition
 	mirrored         bool
 	seek             bool // from an operator, a mirror or a restore, and not from a consumer
+	copies           bool // from a mirror or a restore
 	adds             bool // from CommitRestored
 	user             *usage.User
 }
@@ -90,10 +92,14 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 				p.IntactThrough = max(p.IntactThrough, p.LeaderEpoch)
 			}
 		}
+		isStart := in.copies && p.LeaderEpoch == StartEpoch
+		if isStart {
+			p.LeaderEpoch = kafkaproto.NoEpoch
+		}
 		m.offsets.Write(key, &offsets.Value{
 			Offset: p.Offset, Epoch: p.LeaderEpoch, Metadata: p.Metadata, Proof: m.proofOf(key, p, in.generation >= 0),
 			Committed: m.env.Now.Wall, Expires: expires, TopicID: p.TopicID, Mirrored: in.mirrored, IntactThrough: p.IntactThrough,
-			Partitions: count,
+			Partitions: count, Start: isStart && m.cluster.o.Image().FeatureLevel() >= feature.Level14,
 		}, in.producer)
 	}
 	m.env.Out.Reply(to, codes)
@@ -281,6 +287,7 @@ func (m *Machine) deleteOffsets(to coord.Ticket, in *deleteOffsetsInput) {
 			if m.offsets.Committed(k) != nil || m.offsets.IsPending(k) {
 				m.offsets.Write(k, nil, nil)
 			}
+			m.waiveCreation(k, t.topicID)
 		}
 		m.keepCount(in.group, t.topic, t.topicID, count)
 	}

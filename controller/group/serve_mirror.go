@@ -18,11 +18,17 @@ type Position struct {
 	Proof kafkaproto.LeaderEpoch
 	// IntactThrough is as in Start.
 	IntactThrough kafkaproto.LeaderEpoch
+	// IsStart is true if no member has had the partition yet. Offset then stands for the log start.
+	IsStart bool
 }
+
+// StartEpoch, as the leader epoch of an offset in CommitMirrored or CommitRestored, sets Position.IsStart.
+const StartEpoch kafkaproto.LeaderEpoch = -2
 
 // CommitMirrored commits offsets that a mirror has copied. With mark, which needs feature level 6, the records say so.
 func (s *Service) CommitMirrored(req *kmsg.OffsetCommitRequest, mark bool, reply func(*kmsg.OffsetCommitResponse)) {
-	s.commitOffsets(req, &commitInput{version: req.Version, group: req.Group, generation: -1, retention: -1, mirrored: mark, seek: true}, reply)
+	in := &commitInput{version: req.Version, group: req.Group, generation: -1, retention: -1, mirrored: mark, seek: true, copies: true}
+	s.commitOffsets(req, in, reply)
 }
 
 // Positions returns all committed offsets of a group that this broker coordinates.
@@ -36,7 +42,7 @@ func (s *Service) Positions(group string, done func(map[kafkaproto.TopicPartitio
 		for _, t := range topics {
 			for _, p := range t.partitions {
 				tp := kafkaproto.TopicPartition{Topic: t.topic, Partition: p.partition}
-				all[tp] = Position{p.offset, p.epoch, p.metadata, p.mirrored, p.proof, p.intactThrough}
+				all[tp] = Position{p.offset, p.epoch, p.metadata, p.mirrored, p.proof, p.intactThrough, p.start == atLogStart}
 			}
 		}
 		done(all, err)

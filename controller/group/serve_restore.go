@@ -11,7 +11,8 @@ import (
 // CommitRestored adds the offsets of a topic that is being restored. The group may have members, because they cannot see
 // that topic yet. An offset that the group has committed there stays.
 func (s *Service) CommitRestored(req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	s.commitOffsets(req, &commitInput{version: req.Version, group: req.Group, generation: -1, retention: -1, seek: true, adds: true}, reply)
+	in := &commitInput{version: req.Version, group: req.Group, generation: -1, retention: -1, seek: true, copies: true, adds: true}
+	s.commitOffsets(req, in, reply)
 }
 
 // checkAdd returns nil unless the group is a share group, which has no committed offsets.

@@ -235,6 +235,115 @@ var startCases = map[string]func(r *logRig){
 		r.subscribe("t", "u")
 		r.starts("u", -1, -1, -1)
 	},
+	"a failover before a new topic is found": func(r *logRig) {
+		r.commit(0, 7)
+		r.createTopic("u", 3)
+		r.write(3)
+		r.failOver()
+		r.wait(500)
+		r.failOver()
+		r.subscribe("t", "u")
+		r.starts("u", 0, 5, 0)
+	},
+	"a topic is created while the group has no coordinator": func(r *logRig) {
+		r.subscribe("u")
+		r.createTopic("u", 3)
+		r.write(3)
+		r.failOver()
+		r.rebalance()
+		r.starts("u", 0, 5, 0)
+	},
+	"a failover after a stop before a new topic is found": func(r *logRig) {
+		r.createTopic("u", 3)
+		r.stop()
+		r.createTopic("late", 3)
+		r.write(3)
+		r.failOver()
+		r.start()
+		r.failOver()
+		r.subscribe("u", "late")
+		r.starts("u", 0, 5, 0)
+		r.starts("late", -1, -1, -1)
+	},
+	"a failover makes no topic new": func(r *logRig) {
+		r.stop()
+		r.createTopic("earlier", 3)
+		r.write(3)
+		r.startOn("earlier")
+		r.createTopic("u", 3)
+		r.failOver()
+		r.starts("earlier", -1, -1, -1)
+
+		r.wait(590)
+		r.failOver()
+		r.subscribe("earlier")
+		r.subscribe("u")
+		r.starts("u", -1, -1, -1)
+	},
+	"a failover does not keep the offer of a new topic open": func(r *logRig) {
+		r.createTopic("u", 3)
+		r.write(3)
+		r.subscribe("u")
+		r.failOver()
+		r.wait(62)
+		r.rebalance()
+		r.starts("u", -1, -1, -1)
+	},
+	"a failover after the offsets of a new topic were deleted": func(r *logRig) {
+		r.commit(0, 7)
+		r.createTopic("u", 3)
+		r.write(3)
+		r.subscribe("t", "u")
+		r.stop()
+		r.failOver()
+		r.submit(&deleteOffsetsInput{group: "g", topics: []fetchTopic{{topic: "u", topicID: r.image.Topic("u").ID, partitions: []int32{0, 1, 2}}}})
+		r.startOn("u")
+		r.starts("u", -1, -1, -1)
+
+		r.reload()
+		r.starts("u", -1, -1, -1)
+	},
+	"a failover after the group of a new topic was deleted": func(r *logRig) {
+		r.createTopic("u", 3)
+		r.write(3)
+		r.stop()
+		r.submit(replying(func(m *Machine) (bool, error) { return true, m.deleteGroup("g") }))
+		r.reload()
+		r.startOn("u")
+		r.starts("u", -1, -1, -1)
+	},
+	"the coordinator is cut off from the controller": func(r *logRig) {
+		r.stop()
+		known := r.image
+		r.options.Image = func() *meta.Image { return known }
+		r.createTopic("u", 3)
+		r.write(3)
+		r.advance(120_000)
+		r.start()
+
+		r.options.Image = func() *meta.Image { return r.image }
+		r.subscribe("u")
+		r.starts("u", -1, -1, -1)
+	},
+	"a mirror's topic is promoted": func(r *logRig) {
+		r.mirror("u")
+		r.write(3)
+		r.promote()
+		r.failOver()
+		r.subscribe("u")
+		r.starts("u", -1, -1, -1)
+	},
+	"a start is copied": func(r *logRig) {
+		r.stop()
+		r.logs[2], r.logs[3] = LogBounds{4, 9}, LogBounds{4, 9}
+		for p, copies := range map[int32]bool{2: true, 3: false} {
+			r.submit(&commitInput{group: "g", generation: -1, retention: -1, seek: true, copies: copies, partitions: []shard.CommitPartition{
+				{Topic: "t", TopicID: r.image.Topic("t").ID, Partition: p, Offset: 1, LeaderEpoch: StartEpoch},
+			}})
+		}
+		r.failOver()
+		r.starts("t", -1, -1, 4, 1)
+	},
 	"a new topic is found too late": func(r *logRig) {
 		r.commit(0, 7)
 		r.createTopic("u", 3)
@@ -244,7 +353,7 @@ var startCases = map[string]func(r *logRig){
 		r.starts("u", -1, -1, -1)
 		r.stop()
 		r.advance(2 * newTopicMs)
-		if b := r.machine.creations; len(b.topics)+len(b.runs)+len(r.machine.noted) > 0 {
+		if b := r.machine.creations; len(b.topics)+len(b.runs)+len(b.claimed)+len(r.machine.noted) > 0 {
 			r.Errorf("state is left: %+v, %v", b, r.machine.noted)
 		}
 	},
@@ -307,10 +416,32 @@ func TestStartsBeforeTheFinalization(t *testing.T) {
 
 	for _, record := range r.log {
 		for _, h := range record.Headers {
-			if h.Key == "start" {
-				t.Fatal("a start is marked at level 13")
+			if h.Key == "start" || h.Key == runsHeader {
+				t.Fatalf("a record has the header %s at level 13", h.Key)
 			}
 		}
+	}
+}
+
+func TestFinalizationGivesRunningGroupsTheirStarts(t *testing.T) {
+	for _, protocol := range []shard.Type{shard.Classic, shard.Consumer} {
+		r := newLogRig(t, feature.Level13, protocol)
+		r.logs = map[int32]LogBounds{0: {0, 9}, 1: {0, 9}, 2: {5, 5}}
+		r.start()
+		r.commit(0, 7)
+		r.createTopic("earlier", 1)
+		r.starts("t", 7, -1, -1, -1)
+
+		r.execute(meta.UpdateFeatures{Updates: []meta.FeatureUpdate{{Name: feature.Name, Level: int16(feature.Level14), Type: meta.FeatureUpgrade}}})
+		r.submit(stepInput(func(m *Machine, _ coord.Ticket) { m.followFinalization() }))
+		r.createTopic("u", 1)
+		r.write(4)
+		r.failOver() // The group's records are still those of level 13.
+		r.starts("t", 7, -1, 5, 0)
+
+		r.subscribe("t", "u", "earlier")
+		r.starts("u", 0)
+		r.starts("earlier", -1)
 	}
 }
 

@@ -69,7 +69,7 @@ func (r topicRecord) apply(i *Image) error {
 	i.addTopic(&Topic{
 		Name: r.Name, ID: tid, Version: r.Version, Config: r.Config,
 		Internal: IsInternal(r.Name), Partitions: r.Partitions, autoFailover: r.AutoFailover, author: r.Author, user: r.User,
-		provisional: r.Provisional, producersFrom: r.ProducersFrom, removal: r.Removal,
+		provisional: r.Provisional, producersFrom: r.ProducersFrom, removal: r.Removal, creation: r.Creation,
 	})
 	return nil
 }

@@ -120,6 +120,7 @@ func (i *Image) BackupRecords() (records []Record, omitted []string) {
 // withoutPlacement keeps only the number of partitions and of their replicas.
 func (r topicRecord) withoutPlacement() topicRecord {
 	r.ProducersFrom = nil // A restored topic lacks the latest records.
+	r.Creation = nil      // It does not begin empty.
 	r.Removal = nil       // It deletes nothing until an operator has confirmed its settings.
 	r.Partitions = slices.Clone(r.Partitions)
 	for n, p := range r.Partitions {

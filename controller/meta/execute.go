@@ -32,7 +32,7 @@ type Env struct {
 	ImportedTopicID kafkaproto.TopicID
 	// MinProducerID is the lowest id that AllocateProducerIDs may return.
 	MinProducerID kafkaproto.ProducerID
-	// NowMs dates removed settings.
+	// NowMs dates removed settings and new topics.
 	NowMs int64
 }
 
@@ -140,6 +140,7 @@ type execution struct {
 	layers  *config.Layers
 	records []Record
 	removed map[kafkaproto.TopicID]bool // topics
+	mirrors bool                        // the command creates a mirror's copy
 
 	progress progress
 

@@ -112,6 +112,7 @@ func (i *Image) NextProducerID() kafkaproto.ProducerID { return i.nextProducer }
 func (i *Image) putTopic(old, t *Topic) {
 	if old != nil {
 		t.autoFailover, t.user = old.autoFailover, cmp.Or(t.user, old.user)
+		t.creation = old.creation
 		t.provisional = old.staysProvisional(t.Partitions)
 		if old.producersFrom != nil && !hasSingleReplica(t.Partitions) {
 			t.producersFrom = old.producersFrom

@@ -169,6 +169,7 @@ func (e *execution) createMirrored(c SyncMirror) error {
 		t.Replication = int16(replicas)
 	}
 	e.emit(mirroredTopicRecord{MirroredTopic{Name: c.Topic, Mirror: c.Mirror, SourceID: c.SourceID.String(), Copied: names}})
+	e.mirrors = true
 	res, err := e.createTopics(CreateTopics{Topics: []NewTopic{t}, Internal: t.Name == SchemasTopic})
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ func (i *Image) Snapshot() []Record {
 		records = append(records, topicRecord{
 			Name: t.Name, ID: id(t.ID), Version: t.Version, Partitions: t.Partitions, Config: t.Config,
 			AutoFailover: t.autoFailover, Author: t.author, User: t.user, Provisional: t.provisional, ProducersFrom: t.producersFrom,
-			Removal: t.removal,
+			Removal: t.removal, Creation: t.creation,
 		})
 	}
 	for _, v := range i.views {

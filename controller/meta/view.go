@@ -97,6 +97,7 @@ func (e *execution) viewed(t NewTopic, settings map[string]string) (partitions, 
 func (e *execution) viewOr(r topicRecord) Record {
 	if !isView(r.Config) {
 		r.ProducersFrom = e.producersFrom(r)
+		r.Creation = e.creationOf(r.Name)
 		return r
 	}
 	source := e.image.Topic(r.Config[config.ViewSource])

@@ -3,6 +3,9 @@ package groups
 import (
 	"testing"
 	"time"
+
+	"github.com/sluicelog/sluice/compat/rigs/bubble"
+	"github.com/sluicelog/sluice/compat/rigs/site"
 )
 
 // restartAll kills all brokers and starts them again.
@@ -79,5 +82,42 @@ func TestOffsetFetchNeedsNoLeader(t *testing.T) {
 			r.Start(broker)
 			r.Healthy()
 		}
+	})
+}
+
+func TestNewTopicIsRememberedThroughARestart(t *testing.T) {
+	eachProtocol(t, 3, func(r *reader) {
+		r.join()
+		r.commitFirstPartition()
+		r.Sluice("topic create t.new -p 1")
+		r.Sluice("produce t.new", "found")
+		r.leave()
+		r.Sluice("topic create t.late -p 1")
+		r.Sluice("produce t.late", "older")
+
+		r.restartAll()
+		r.joinPattern()
+		r.receives("found")
+	})
+}
+
+func TestRestoredStartFollowsTheLogStart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := &reader{Site: site.Start(t, 1, append(settings, "sluice.remote.url=file://"+t.TempDir(), "sluice.remote.upload.interval.ms=1000")...)}
+		r.Sluice("topic create t -p 1 -c remote.storage.enable=true")
+		r.join()
+		r.commitFirstPartition()
+		r.leave()
+		r.Sluice("topic add-partitions t --add 1")
+		r.Sluice("produce t -p 1", "deleted before", "deleted after", "kept")
+		r.Sluice("topic trim t -p 1 --to 1 --yes")
+		time.Sleep(settle)
+
+		r.Sluice("topic delete t --yes")
+		r.Sluice("topic restore t --yes")
+		r.Sluice("topic alter t -c sluice.cleanup.suspended=false --yes")
+		r.Sluice("topic trim t -p 1 --to 2 --yes")
+		r.join()
+		r.receives("kept")
 	})
 }

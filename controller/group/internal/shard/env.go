@@ -2,12 +2,14 @@ package shard
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 // Timer is a deadline in Env.Timers. Its Fire function may write records.
@@ -46,6 +48,8 @@ type Env struct {
 	Find func(id string) Group
 	// Changed, if set, is called for each record of a group as a whole. One follows every change of its subscriptions.
 	Changed func(group string)
+	// Headers, if set, returns further headers for each such record that is not a tombstone.
+	Headers func(group string) []batch.RecordHeader
 	// RecordLimit returns the size limit, in bytes, of a record that holds data supplied by clients.
 	RecordLimit func() int
 }
@@ -55,6 +59,9 @@ func (e *Env) Write(key Key, value []byte) {
 	r := coord.Record{Key: key.Encode(), Value: value}
 	if value != nil && key.Name == "" {
 		r.Headers = e.Charges.Headers(usage.Group, usage.Thing{ID: key.Group})
+		if e.Headers != nil {
+			r.Headers = slices.Concat(r.Headers, e.Headers(key.Group))
+		}
 	}
 	e.Out.Write(r)
 	e.Rebalances.touch(key.Group)

@@ -24,6 +24,8 @@ type Position struct {
 	Metadata string
 	// Doubted makes a committed offset block acked retention until a seek or a proven commit. It needs feature level 9.
 	Doubted bool
+	// IsStart makes a committed offset follow the log start until a member has the partition.
+	IsStart bool
 }
 
 // Commit stores the offsets of a group without members. With mirrored, the records say that a mirror copied them.
@@ -44,6 +46,8 @@ func commit(ctx context.Context, id string, all []Position, send func(*kmsg.Offs
 		epoch := kafkaproto.NoEpoch
 		if p.Doubted {
 			epoch = history.Doubted
+		} else if p.IsStart {
+			epoch = group.StartEpoch
 		}
 		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: p.Topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
 			{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: int32(epoch), Metadata: &p.Metadata},

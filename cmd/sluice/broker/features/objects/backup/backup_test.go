@@ -106,7 +106,7 @@ func FuzzFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _ = decodeFile(data) // the checksum stops most inputs, so the body is decoded directly too
 		got, err := decodeBody(data, plainVersion)
-		for version := uint16(epochVersion); err != nil && version <= intactVersion; version++ {
+		for version := uint16(epochVersion); err != nil && version <= startVersion; version++ {
 			got, err = decodeBody(data, version)
 		}
 		if err != nil {

@@ -21,6 +21,7 @@ const (
 	epochVersion  = 2 // positions have leader epochs
 	uploadVersion = 3 // the backup states the uploads
 	intactVersion = 4 // the backup states what is settled, and through which epoch positions are intact
+	startVersion  = 5 // positions may stand for the log start
 	headerSize    = len(magic) + 2 + 4
 	maxFileSize   = 512 << 20
 )
@@ -57,7 +58,12 @@ type position struct {
 	proved bool
 	// intact is group.Position.IntactThrough, or 0. It needs proved and feature level 9.
 	intact kafkaproto.LeaderEpoch
+	// isStart is group.Position.IsStart. It excludes proved, and needs feature level 14.
+	isStart bool
 }
+
+// startMark takes the place of the number of epochs in a position with isStart.
+const startMark = -1
 
 func (f *file) encode() ([]byte, error) {
 	body := f.appendBody(nil)
@@ -72,6 +78,8 @@ func (f *file) encode() ([]byte, error) {
 // version is the lowest one that holds the content.
 func (f *file) version() uint16 {
 	switch {
+	case hasStarts(f.groups):
+		return startVersion
 	case f.positionsMs != 0 || hasPosition(f.groups, func(p position) bool { return p.intact != 0 }):
 		return intactVersion
 	case len(f.uploads) > 0:
@@ -115,12 +123,14 @@ func appendGroups(b []byte, groups []groupState) []byte {
 			b = kbin.AppendCompactBytes(kbin.AppendInt64(b, int64(p.offset)), []byte(p.metadata))
 		}
 	}
-	if !hasEpochs(groups) {
+	if !hasEpochs(groups) && !hasStarts(groups) {
 		return b
 	}
 	for _, g := range groups {
 		for _, p := range g.positions {
-			if p.intact != 0 {
+			if p.isStart {
+				b = kbin.AppendInt8(b, startMark)
+			} else if p.intact != 0 {
 				b = kbin.AppendInt32(kbin.AppendInt32(kbin.AppendInt8(b, 2), int32(p.epoch)), int32(p.intact))
 			} else if b = kbin.AppendBool(b, p.proved); p.proved {
 				b = kbin.AppendInt32(b, int32(p.epoch))
@@ -134,6 +144,10 @@ func hasEpochs(groups []groupState) bool {
 	return hasPosition(groups, func(p position) bool { return p.proved })
 }
 
+func hasStarts(groups []groupState) bool {
+	return hasPosition(groups, func(p position) bool { return p.isStart })
+}
+
 func hasPosition(groups []groupState, matches func(position) bool) bool {
 	return slices.ContainsFunc(groups, func(g groupState) bool { return slices.ContainsFunc(g.positions, matches) })
 }
@@ -144,7 +158,7 @@ func decodeFile(data []byte) (*file, error) {
 		return nil, kafkaproto.Corruptf("%d bytes are not a backup", len(data))
 	}
 	version := binary.BigEndian.Uint16(data[len(magic):])
-	if version < plainVersion || version > intactVersion {
+	if version < plainVersion || version > startVersion {
 		return nil, fmt.Errorf("backup of version %d: %w", version, meta.ErrNewerRelease)
 	}
 	block := data[headerSize:]
@@ -202,7 +216,9 @@ func readGroups(b *kbin.Reader) (groups []groupState, err error) {
 	if len(b.Src) > 0 {
 		for _, g := range groups {
 			for n := range g.positions {
-				if p, count := &g.positions[n], b.Int8(); count != 0 {
+				if p, count := &g.positions[n], b.Int8(); count == startMark {
+					p.isStart = true
+				} else if count != 0 {
 					if p.epoch, p.proved = kafkaproto.LeaderEpoch(b.Int32()), true; count == 2 {
 						p.intact = kafkaproto.LeaderEpoch(b.Int32())
 					}

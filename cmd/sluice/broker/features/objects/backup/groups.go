@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/coverage"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/history"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
@@ -130,6 +131,8 @@ func (s *Service) committedOffsets(ctx context.Context, img *meta.Image, id stri
 				if at = at.withEpoch(img, p.Proof); at.proved && !finished.IsProgress(id, p.Metadata) {
 					at.intact = p.IntactThrough
 				}
+			} else {
+				at.isStart = p.IsStart && img.FeatureLevel() >= feature.Level14
 			}
 			all = append(all, at)
 		}
@@ -179,7 +182,9 @@ func namedPositions(img *meta.Image, g groupState) (all []groupstore.Position) {
 	for _, p := range g.positions {
 		if t := img.TopicByID(p.Topic); t != nil {
 			tp := kafkaproto.TopicPartition{Topic: t.Name, Partition: p.Partition}
-			all = append(all, groupstore.Position{TopicPartition: tp, Offset: int64(p.offset), Metadata: p.metadata, Doubted: p.epoch == history.Doubted})
+			all = append(all, groupstore.Position{
+				TopicPartition: tp, Offset: int64(p.offset), Metadata: p.metadata, Doubted: p.epoch == history.Doubted, IsStart: p.isStart,
+			})
 		}
 	}
 	return all

@@ -142,7 +142,7 @@ func (p position) cut(seed meta.Seed, s *stored) position {
 		}
 	}
 	offset, metadata := finished.Cut(int64(p.offset), p.metadata, int64(end))
-	return position{PartitionID: p.PartitionID, offset: max(kafkaproto.Offset(offset), seed.Start), metadata: metadata}
+	return position{PartitionID: p.PartitionID, offset: max(kafkaproto.Offset(offset), seed.Start), metadata: metadata, isStart: p.isStart}
 }
 
 // withAddedPartitions starts a group at the beginning of the partitions that its topics have gained since the backup.
