@@ -40,8 +40,8 @@ type creations struct {
 }
 
 type creation struct {
-	meta.Creation
-	steady int64 // AtMs by the monotonic clock
+	version, atMs int64
+	steady        int64 // atMs by the monotonic clock
 }
 
 type claim struct {
@@ -71,13 +71,13 @@ func (m *Machine) followImage() {
 	}
 
 	for _, c := range meta.TopicChanges(old, img) {
-		if c.Old != nil || c.New.Creation() == nil {
+		if c.Old != nil {
 			continue
 		}
 
-		created := *c.New.Creation()
-		if ageMs := max(m.env.Now.Wall-created.AtMs, 0); ageMs <= newTopicMs {
-			b.topics[c.New.ID] = creation{Creation: created, steady: m.env.Now.Steady - ageMs}
+		version, atMs, known := c.New.Creation()
+		if ageMs := max(m.env.Now.Wall-atMs, 0); known && ageMs <= newTopicMs {
+			b.topics[c.New.ID] = creation{version: version, atMs: atMs, steady: m.env.Now.Steady - ageMs}
 			b.unchecked = append(b.unchecked, c.New.Name)
 		}
 	}

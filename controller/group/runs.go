@@ -29,7 +29,7 @@ type run struct {
 
 // covers also compares the times, because a coordinator that is cut off from the controller begins a run with an old version.
 func (r run) covers(c creation) bool {
-	return r.after < c.Version && c.Version <= r.through && c.AtMs >= r.sinceMs-clock.MaxSkew.Milliseconds()
+	return r.after < c.version && c.version <= r.through && c.atMs >= r.sinceMs-clock.MaxSkew.Milliseconds()
 }
 
 // isUseless reports whether a run has ended, and covers no new topic.

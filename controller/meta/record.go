@@ -88,7 +88,7 @@ type (
 		// ProducersFrom is the lowest producer id for which Image.HoldsHistoryOf can be true.
 		ProducersFrom *kafkaproto.ProducerID `json:"producersFrom,omitempty" level:"13"`
 		Removal       *removal.Settings      `json:"removal,omitempty" level:"14"`
-		Creation      *Creation              `json:"creation,omitempty" level:"14"`
+		Creation      *creation              `json:"creation,omitempty" level:"14"`
 	}
 	// viewRecord makes a topic that shows records of another one.
 	viewRecord struct {

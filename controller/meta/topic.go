@@ -22,7 +22,7 @@ type Topic struct {
 	provisional  bool
 	author       *Author
 	removal      *removal.Settings
-	creation     *Creation
+	creation     *creation
 	user         string // the principal whose limit it counts towards, if any
 
 	producersFrom *kafkaproto.ProducerID // see topicRecord; nil once a partition has had a single replica

@@ -64,3 +64,10 @@ type Defaults struct{ Cluster, Broker map[string]string }
 func (d Defaults) Equal(other Defaults) bool {
 	return maps.Equal(d.Cluster, other.Cluster) && maps.Equal(d.Broker, other.Broker)
 }
+
+// Waiting has the removed values that still keep the records of one topic on one broker. DescribeConfigs sends it.
+type Waiting struct {
+	Topic   map[string]string `json:"topic,omitempty"`
+	Broker  map[string]string `json:"broker,omitempty"`
+	Cluster map[string]string `json:"cluster,omitempty"`
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/health"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -73,7 +74,7 @@ func TestGoldenTags(t *testing.T) {
 	checkBytes(t, Self.Tag, SelfReport{Node: 1, Advertised: "a:1", Client: "b:2", Unready: []string{"c"}},
 		`5399:`, `5399:{"node":1,"advertised":"a:1","client":"b:2","unready":["c"]}`)
 	checkBytes(t, Clamped, "5", `5360:`, `5360:5`)
-	checkBytes(t, Removed, RemovedSettings{Topic: map[string]string{"a": "1"}, Broker: map[string]string{"b": "2"}, Cluster: map[string]string{"c": "3"}},
+	checkBytes(t, Removed, removal.Waiting{Topic: map[string]string{"a": "1"}, Broker: map[string]string{"b": "2"}, Cluster: map[string]string{"c": "3"}},
 		`5361:`, `5361:{"topic":{"a":"1"},"broker":{"b":"2"},"cluster":{"c":"3"}}`)
 	checkBytes(t, Brief, 7, `5265:`, `5265:7`)
 	checkBytes(t, Decisions.Tag, DecisionList{Denied: true, Decisions: []activity.Decision{{

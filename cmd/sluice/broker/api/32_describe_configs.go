@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
@@ -56,7 +57,7 @@ func (b *Broker) describeConfigs(r *Request) {
 func (b *Broker) markRemoved(rr *kmsg.DescribeConfigsResponseResource) {
 	img := b.Controller.Image()
 	defaults := img.RemovedDefaults(b.NodeID)
-	removed := calls.RemovedSettings{Broker: defaults.Broker, Cluster: defaults.Cluster}
+	removed := removal.Waiting{Broker: defaults.Broker, Cluster: defaults.Cluster}
 	if t := img.Topic(rr.ResourceName); t != nil && rr.ResourceType == kmsg.ConfigResourceTypeTopic {
 		removed.Topic = t.Removal().All()
 	}

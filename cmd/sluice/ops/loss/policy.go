@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/removal"
 )
@@ -34,7 +33,7 @@ type stack struct {
 	topic, broker, cluster map[string]string
 	static                 *config.Static
 	// removed still keep records, unless their settings have a value.
-	removed calls.RemovedSettings
+	removed removal.Waiting
 }
 
 func (s stack) layers() *config.Layers { return config.NewLayers(s.static, s.cluster, s.broker) }

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -112,7 +112,7 @@ func TestRisksOfGeneratedChanges(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		static := brokerChoices.draw(r)
 		static["log.retention.hours"] = []string{"-1", "2", "168"}[r.IntN(3)]
-		now := stack{topicChoices.draw(r), brokerChoices.draw(r), brokerChoices.draw(r), empty.With("file", static), calls.RemovedSettings{}}
+		now := stack{topicChoices.draw(r), brokerChoices.draw(r), brokerChoices.draw(r), empty.With("file", static), removal.Waiting{}}
 		next, seen := now, described(now, empty)
 		var ops []kadm.AlterConfig
 		var judged stack
