@@ -192,18 +192,28 @@ func (c memberCluster) requireRoutesBlocked(token string, session *http.Client) 
 				c.t.Errorf("%s: %d %.300s", pattern, status, text)
 			}
 		}
+		requireEnded := func(status int, text string) {
+			if status != http.StatusOK || !strings.Contains(text, "<h1>Log in</h1>") || !strings.Contains(text, "Your session has ended") {
+				c.t.Errorf("%s with a session: %d %.300s", pattern, status, text)
+			}
+		}
 		base := "http://" + c.brokers[1].HTTP()
 		if largest.Routes[pattern].Listener != "" {
 			base = c.brokers[1].RegistryURL()
 		} else if !strings.HasPrefix(path, "/api/") && !strings.HasPrefix(path, "/debug/") {
-			require(c.browse(session, method, path, ""))
+			requireEnded(c.browse(session, method, path, ""))
 			if largest.Routes[pattern].Body > 0 {
-				require(c.browse(session, http.MethodPost, path, "confirmed="))
+				requireEnded(c.browse(session, http.MethodPost, path, "confirmed="))
 			}
 		}
 		if pattern != "GET /{$}" { // For a program, it is a public list of routes.
 			require(c.request(method, base+path, "", token))
 		}
+	}
+
+	status, text := c.browse(session, http.MethodPost, "/login?oauth=on", url.Values{"token": {token}}.Encode())
+	if status != http.StatusForbidden || !strings.Contains(text, "is blocked") {
+		c.t.Errorf("the login form returns %d: %.3000s", status, text)
 	}
 }
 

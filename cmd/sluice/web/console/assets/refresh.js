@@ -17,7 +17,7 @@ function verdicts(part) {
 // A page is current, or says that it is paused or not up to date.
 export function setUpRefresh() {
   const stale = document.getElementById("stale");
-  const paused = document.getElementById("paused");
+  const paused = document.getElementById("paused"); // Only a live page has it.
   const user = live().dataset.user;
   let answeredAt = Date.now();
   let focused = null;
@@ -45,7 +45,7 @@ export function setUpRefresh() {
 
     const periodic = detail.requestConfig.elt === live();
     detail.shouldSwap = !periodic || !isBusy() || verdicts(next) !== verdicts(live());
-    paused.hidden = detail.shouldSwap;
+    if (paused) paused.hidden = detail.shouldSwap;
     focused = live().querySelector("a:focus")?.href;
   });
   document.addEventListener("htmx:afterSwap", () => {
