@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/compat/rigs/bubble"
@@ -150,7 +151,8 @@ func TestBackKeepsTheForm(t *testing.T) {
 	t.Parallel()
 	c := sluicetest.New(t, sluicetest.Topic("t", 1))
 	b := newBrowser(t, c.URL(1))
-	for _, back := range []func(){func() { b.eval("history.back()") }, func() { b.press("Back") }} {
+	browserBack := func() { b.navigates(chromedp.Evaluate[chromedp.Void]("history.back()")) }
+	for _, back := range []func(){browserBack, func() { b.press("Back") }} {
 		b.open("/topics/t/trim")
 		b.fill("before=offset", "offset=0")
 		b.inspect("trim")
