@@ -131,7 +131,7 @@ func TestLocalChangesCannotRemoveMirroredRecords(t *testing.T) {
 		for _, change := range []string{"-c cleanup.policy=compact", "-c delete.retention.ms=1", "-c segment.ms=1000", "--unset segment.ms"} {
 			s.Expect(5, "is mirrored: change", "topic alter t "+change)
 		}
-		s.Expect(5, "is mirrored", "topic trim t --to 1 --yes")
+		s.Expect(5, "read-only until mirror", "topic trim t --to 1 --yes")
 		s.Sluice("topic alter t -c index.keys=key -c retention.ms=-1")
 		s.Sluice("mirror promote m --yes")
 		s.Sluice("topic alter t -c cleanup.policy=compact")

@@ -96,7 +96,7 @@ func checkWritable(ctx context.Context, c *ops.Client, topic string) error {
 	if err != nil {
 		return err
 	}
-	return guard.Check(topics.Write)
+	return guard.Check(topics.Writing)
 }
 
 // send returns the error of each record.

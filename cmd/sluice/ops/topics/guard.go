@@ -17,23 +17,23 @@ type Action int
 
 // The actions that a Guard judges.
 const (
-	Write Action = iota
-	DeleteRecords
-	Grow
-	Configure
-	Remove
+	Writing Action = iota
+	Trimming
+	Growing
+	Configuring
+	Deleting
 )
 
-// actions has the permission that each action needs on the topic. Remove has none, because Delete on the cluster suffices.
+// actions has the permission that each action needs on the topic. Deleting has none, because Delete on the cluster suffices.
 var actions = map[Action]struct {
 	participle string
 	needs      acl.Operation
 }{
-	Write:         {"written to", acl.Write},
-	DeleteRecords: {"trimmed", acl.Delete},
-	Grow:          {"given more partitions", acl.Alter},
-	Configure:     {"reconfigured", acl.AlterConfigs},
-	Remove:        {participle: "deleted"},
+	Writing:     {"written to", acl.Write},
+	Trimming:    {"trimmed", acl.Delete},
+	Growing:     {"given more partitions", acl.Alter},
+	Configuring: {"reconfigured", acl.AlterConfigs},
+	Deleting:    {participle: "deleted"},
 }
 
 // Guard knows why an action on a topic would be rejected, so that a plan can say so before a prompt or a dry run, and
@@ -81,13 +81,13 @@ func (g Guard) IsView() bool { return g.topic.ViewOf != "" }
 
 // Check returns the reason why an action would be rejected, or nil.
 func (g Guard) Check(a Action) error {
-	if a == Remove {
+	if a == Deleting {
 		return g.topic.requireDeletable()
 	}
 
 	name, action := g.topic.Name, actions[a]
 	kind := ops.Denied // as the broker's rejection
-	if a == DeleteRecords {
+	if a == Trimming {
 		kind = ops.Conflict
 	}
 	refuse := func(reason string) error {
@@ -96,13 +96,13 @@ func (g Guard) Check(a Action) error {
 	switch {
 	case g.IsView():
 		return refuse("it is a view of " + g.topic.ViewOf)
-	case a == DeleteRecords && g.topic.Policy == "compact":
+	case a == Trimming && g.topic.Policy == "compact":
 		return refuse("its cleanup.policy lacks delete")
-	case a == DeleteRecords && g.topic.protected:
+	case a == Trimming && g.topic.protected:
 		return g.topic.requireUnprotected(action.participle)
 	case g.allowed >= 0 && g.allowed&(1<<action.needs) == 0:
 		return ops.Explain("topic "+name, kerr.TopicAuthorizationFailed, fmt.Sprintf("the %s permission is missing", action.needs))
-	case g.mirror != "" && a != Configure: // A mirror leaves some settings to this cluster.
+	case g.mirror != "" && a != Configuring: // A mirror leaves some settings to this cluster.
 		return ops.Codef(ops.Denied, kerr.PolicyViolation, "topic %s is read-only until mirror %s is promoted", name, g.mirror)
 	}
 	return nil

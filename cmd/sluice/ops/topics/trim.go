@@ -35,7 +35,7 @@ func PlanTrim(ctx context.Context, c *ops.Client, topic string, partitions []int
 	if err != nil {
 		return nil, err
 	}
-	if err := d.check(ctx, c, DeleteRecords); err != nil {
+	if err := d.check(ctx, c, Trimming); err != nil {
 		return nil, err
 	}
 	spans, err := offsets.Resolve(ctx, c, offsets.Query{Topics: []string{topic}, Partitions: partitions, Range: offsets.Range{From: to}})

@@ -64,7 +64,7 @@ func produce(r *request) (*dialog, error) {
 	key.Beside, value.Beside, headers.Beside = true, true, true
 	keyText := field{Name: "key", Label: "Key", Value: d.key, Mono: true, Example: "null"}
 	valueText := field{Name: "value", Label: "Value", Value: d.value, Type: textarea}
-	if err := r.require(r.topic(), topics.Write); err != nil { // Another registry does not know the user's permissions.
+	if err := r.require(r.topic(), topics.Writing); err != nil { // Another registry does not know the user's permissions.
 		return nil, err
 	}
 	partition := field{Name: "partition", Label: "Partition", Type: numeric, Example: "Chosen by key"}

@@ -161,7 +161,7 @@ func (r *request) recordActions(rec *browse.Record) []link {
 	if rec.Value != nil {
 		links = append(links, to("Download value", permalink+"&download=on"))
 	}
-	if r.offers(rec.Topic, topics.Write) {
+	if r.offers(rec.Topic, topics.Writing) {
 		links = append(links, to("Produce again", address(base+"/produce", "source", partition, "offset", offset)))
 	}
 	return links

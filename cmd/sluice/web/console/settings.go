@@ -51,7 +51,7 @@ func (s settingsPages) list(r *request) (*page, error) {
 		return p, err
 	}
 	_, topic, _ := resource.Parts()
-	editable := s.own != "topic" || r.offers(topic, topics.Configure)
+	editable := s.own != "topic" || r.offers(topic, topics.Configuring)
 	p.Toolbar = r.searchBox("Filter settings", field{Name: "name", Type: hidden})
 	var changed, defaults []settings.Setting
 	for _, setting := range all {

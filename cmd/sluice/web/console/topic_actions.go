@@ -49,13 +49,13 @@ func topicActions(r *request, d *topics.Detail) (links []link) {
 		return links
 	}
 
-	if r.offers(d.Name, topics.DeleteRecords) {
+	if r.offers(d.Name, topics.Trimming) {
 		links = append(links, to("Trim", base+"/trim"), to("Purge", base+"/purge").as(danger))
 	}
-	if r.offers(d.Name, topics.Remove) {
+	if r.offers(d.Name, topics.Deleting) {
 		links = append(links, to("Delete", base+"/delete").as(danger))
 	}
-	if !r.console.o.NoRecords && r.offers(d.Name, topics.Write) {
+	if !r.console.o.NoRecords && r.offers(d.Name, topics.Writing) {
 		links = append(links, to("Produce record", base+"/produce").as(primary))
 	}
 	return links

@@ -49,7 +49,7 @@ func planTrim(r *request, partitions []int32, before offsets.Position) (*change,
 		return nil, err
 	}
 	trims, err := topics.PlanTrim(r.ctx, r.client, topic.Name, partitions, before)
-	if err = cmp.Or(r.require(topic.Name, topics.DeleteRecords), err); err != nil {
+	if err = cmp.Or(r.require(topic.Name, topics.Trimming), err); err != nil {
 		return nil, err
 	}
 

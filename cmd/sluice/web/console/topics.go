@@ -192,7 +192,7 @@ func topicPartitions(r *request) (*page, error) {
 	if d.ViewOf == "" {
 		brokers = len(r.client.DiscoveredBrokers())
 	}
-	if !d.Internal && r.offers(d.Name, topics.Grow) {
+	if !d.Internal && r.offers(d.Name, topics.Growing) {
 		t.Actions = []link{to("Add partitions", topicURL(d.Name)+"/add-partitions")}
 	}
 	t.Actions = append(t.Actions, r.clusterChanges(brokers, to("Change replication factor", topicURL(d.Name)+"/replicas"))...)
