@@ -99,7 +99,7 @@ func TestDataPathAuthorizationAllocatesNothing(t *testing.T) {
 			r.broker.authorize(req)
 			req.auditChanges()
 		}
-		_, produceErr := req.authorizedTopic(acl.Write, topic.Name, kafkaproto.TopicID{}, false, 0)
+		_, produceErr := req.authorizedTopic(acl.Write, topic.Name, kafkaproto.TopicID{}, false)
 		_, fetchErr := fetch.authorizedTopic(part)
 		if err := cmp.Or(produceErr, fetchErr, req.checkTransaction("id", false)); err != nil {
 			t.Fatal(err)

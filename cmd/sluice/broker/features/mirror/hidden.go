@@ -15,38 +15,55 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
-// searchInterval is how often a mirror lists the replicas of its source while it finds no hidden topic among them.
-const searchInterval = time.Minute
+const (
+	// searchInterval is how often a mirror lists the replicas of its source.
+	searchInterval = time.Minute
+	// searchTimeout keeps one source broker that hangs from using up the time for copying the topics.
+	searchTimeout = requestTimeout / 4
+)
 
-// cleanSearch is a search that has found no hidden topic.
-type cleanSearch struct {
+// search has the topics that match a pattern, and of which the source's brokers have replicas.
+type search struct {
 	pattern string
 	at      time.Duration // on the monotonic clock
+	topics  []string
+	// complete is true if every broker has listed all its directories.
+	complete bool
 }
 
 // hiddenTopics reports the topics that the pattern matches and that the mirror's login may not describe. A listing omits
 // them silently.
 func (r *runner) hiddenTopics(ctx context.Context, m *meta.Mirror, listed catalog, maxAge time.Duration) notes {
 	names, areAll := spelledOut(m.Pattern)
-	now := r.o.Clock.Steady()
-	last := r.searched.Load()
-	isRecent := last != nil && last.pattern == m.Pattern && now-last.at < maxAge
-	if areAll || isRecent {
+	if areAll {
 		return r.deniedTopics(ctx, m, listed, names)
 	}
 
-	stored, complete := r.source.storedTopics(ctx, m.Pattern)
-	found := r.deniedTopics(ctx, m, listed, append(names, stored...))
-	if !complete {
+	stored := r.search(ctx, m.Pattern, maxAge)
+	found := r.deniedTopics(ctx, m, listed, append(names, stored.topics...))
+	if !stored.complete {
 		found = append(found, r.checkNewTopicsVisible(ctx, m)...)
 	}
-
-	if len(found) == 0 {
-		r.searched.Store(&cleanSearch{pattern: m.Pattern, at: now})
-	} else {
-		r.searched.Store(nil)
-	}
 	return found
+}
+
+// search lists the source's replicas, unless the last search is younger than maxAge.
+func (r *runner) search(ctx context.Context, pattern string, maxAge time.Duration) search {
+	now := r.o.Clock.Steady()
+	if last := r.searched.Load(); last != nil && last.pattern == pattern && now-last.at < maxAge {
+		return *last
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	if !r.source.mayListReplicas(ctx) {
+		return search{}
+	}
+
+	next := search{pattern: pattern, at: now}
+	next.topics, next.complete = r.source.storedTopics(ctx, pattern)
+	r.searched.Store(&next)
+	return next
 }
 
 // deniedTopics asks for each name that the listing lacks.
@@ -92,10 +109,10 @@ func (c catalog) denies(topic string) bool {
 }
 
 // storedTopics returns the matching topics of which the source's brokers have replicas. That needs Describe on the cluster,
-// and no permission on the topics. complete is false unless every broker has listed all its directories.
+// and no permission on the topics.
 func (s source) storedTopics(ctx context.Context, pattern string) (names []string, complete bool) {
 	whole, err := compilePattern(pattern)
-	if err != nil || !s.mayListReplicas(ctx) {
+	if err != nil {
 		return nil, false
 	}
 

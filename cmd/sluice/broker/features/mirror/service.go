@@ -60,7 +60,7 @@ type runner struct {
 	copier   *copier
 	groups   groupSync
 	held     held
-	searched atomic.Pointer[cleanSearch] // nil unless the last search was clean
+	searched atomic.Pointer[search] // the last one, or nil
 
 	topicNotes, groupNotes noteBoard
 }
