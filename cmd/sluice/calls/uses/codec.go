@@ -59,7 +59,7 @@ func (e *Encoder) Add(row *Row) {
 	}
 
 	out = append(out, byte(row.Operation), byte(row.OrCluster), byte(row.Resource.Type))
-	out = kbin.AppendCompactString(out, row.Resource.Name)
+	out = kbin.AppendCompactBytes(out, []byte(row.Resource.Name))
 	for _, flag := range [...]bool{row.Denied, row.Unnamed, row.Records()} {
 		out = kbin.AppendBool(out, flag)
 	}
