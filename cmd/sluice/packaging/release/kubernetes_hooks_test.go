@@ -24,6 +24,7 @@ const (
 func TestKubernetesHooks(t *testing.T) {
 	t.Parallel()
 	k := newKubelet(t, time.Second)
+	k.env = append(k.env, "HELM_MAX_HISTORY=0") // A rollback goes to the first revision.
 	k.run("nft", "add chain ip pods admission { type filter hook output priority 0; }")
 	k.runSteps([]chartStep{
 		{"new release", newReleaseNeedsAChoice}, {"late removal", removeBrokerLate}, {"no ready pod", repairWithoutReadyPod},
