@@ -12,6 +12,7 @@
 //	share      queues: share partitions, and their state on coord
 //	acl        ACLs and their evaluation
 //	quota      client quotas and their precedence
+//	limit      the partitions, replicas and settings that the topics of a prefix may have
 //	usage      the memory that each user's groups, offsets and sessions take
 //
 // Imports go left only: removal <- config, placement <- meta <- quorum <- balancer, coord <- group.

@@ -40,6 +40,9 @@ func (e *execution) alterConfigs(c AlterConfigs) Result {
 		if g, ok := record.(groupConfigRecord); ok && row.Err == nil {
 			record, row.Err = chargeGroupConfig(e, c.User, c.UserLimit, g)
 		}
+		if t, ok := record.(topicConfigRecord); ok && row.Err == nil && !c.IgnoreLimits {
+			row.Err = e.admitSettings(e.image.Topic(r.Name), t)
+		}
 		if t, ok := record.(topicConfigRecord); ok && row.Err == nil && c.User != "" {
 			row.Err = chargeTopicConfig(e, c.UserLimit, e.image.Topic(r.Name), t)
 		}
@@ -75,6 +78,8 @@ func (e *execution) alterResource(r AlterResource, replace bool) (Record, error)
 		return e.alterBroker(r, replace)
 	case ResourceGroup:
 		return e.alterGroup(r, replace)
+	case ResourceLimit:
+		return e.alterLimit(r, replace)
 	case resourceClientMetrics:
 		return e.alterClientMetrics(r, replace)
 	}

@@ -86,7 +86,8 @@ func (i *Image) BackupRecords() (records []Record, omitted []string) {
 	tokens := 0
 	for _, r := range i.Snapshot() {
 		switch r := r.(type) {
-		case clusterRecord, featureRecord, aclRecord, quotaRecord, clientMetricsRecord, viewRecord, schemasRecord, scramRecord, producerIDsRecord:
+		case clusterRecord, featureRecord, aclRecord, quotaRecord, limitRecord, clientMetricsRecord, viewRecord, schemasRecord, scramRecord,
+			producerIDsRecord:
 			records = append(records, r)
 		case topicRecord:
 			if !IsInternal(r.Name) {
@@ -158,7 +159,7 @@ func portableSettings(r brokerConfigRecord) (kept map[string]string, omitted []s
 // of them was loaded from a snapshot.
 func (i *Image) BackupDiffers(old *Image) bool {
 	return i.acls != old.acls || i.schemas != old.schemas || i.brokers[""] != old.brokers[""] || i.featuresEpoch != old.featuresEpoch ||
-		i.groups.byID.root != old.groups.byID.root || i.quotas.root != old.quotas.root ||
+		i.groups.byID.root != old.groups.byID.root || i.quotas.root != old.quotas.root || i.limits != old.limits ||
 		i.clientMetrics.root != old.clientMetrics.root || i.credentials.scram.root != old.credentials.scram.root ||
 		!slices.EqualFunc(i.topicRestores.running, old.topicRestores.running, func(a, b *TopicRestore) bool { return a.ID == b.ID }) ||
 		slices.ContainsFunc(TopicChanges(old, i), func(c Change) bool { return c.Old == nil || c.New == nil || c.Old.Version != c.New.Version })

@@ -21,6 +21,8 @@ type CreateTopics struct {
 	// User, if set, is charged for the topics, which may take UserLimit bytes on each broker.
 	User      string `level:"7"`
 	UserLimit int64  `level:"7"`
+	// IgnoreLimits skips the limits by prefix, for a topic that a broker needs, or a dry run whose client uses TryLimits.
+	IgnoreLimits bool `level:"14"`
 }
 
 // NewTopic is one topic to make.
@@ -86,6 +88,8 @@ type CreatePartitions struct {
 	// User, if set, is charged for the topics, which may take UserLimit bytes on each broker.
 	User      string `level:"7"`
 	UserLimit int64  `level:"7"`
+	// IgnoreLimits is that of CreateTopics.
+	IgnoreLimits bool `level:"14"`
 }
 
 // GrowTopic sets a topic's new total number of partitions.
@@ -134,6 +138,8 @@ type AlterConfigs struct {
 	// to the user of each topic.
 	User      string `level:"7"`
 	UserLimit int64  `level:"7"`
+	// IgnoreLimits is that of CreateTopics.
+	IgnoreLimits bool `level:"14"`
 	// Complete, in a command without Resources, ends the delay of these removals.
 	Complete []removal.Ref `level:"14"`
 }

@@ -29,6 +29,9 @@ func (e *execution) createPartitions(c CreatePartitions) Result {
 			row.Err = kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is mirrored: add the partitions on its source.", g.Name)
 		default:
 			record, err := e.grow(g, &added)
+			if err == nil && !c.IgnoreLimits {
+				err = e.admitGrowth(e.image.Topic(g.Name), record)
+			}
 			if t := e.image.Topic(g.Name); err == nil && t.user == c.User {
 				err = chargeTopic(e, c.User, c.UserLimit, nil, nil, record.Partitions)
 			} else if record.User = c.User; err == nil {

@@ -41,6 +41,9 @@ func (e *execution) createTopics(c CreateTopics) (Result, error) {
 				"Excessively large number of partitions per request.")
 		default:
 			record, err := e.newTopic(t, c.Internal)
+			if err == nil && !c.IgnoreLimits {
+				err = e.admitTopic(record)
+			}
 			if record.User = c.User; err == nil {
 				err = chargeTopic(e, c.User, c.UserLimit, record.Config, record.Author, record.Partitions)
 			}

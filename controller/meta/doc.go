@@ -32,6 +32,7 @@
 //	M10 A schema id is bound to one definition in its context, and is never issued again (schemas.go).
 //	M11 A client's request that only omits or removes a setting lifts no protection and, from feature
 //	    level 14, deletes no record at once (removal.go).
+//	M12 No client's command takes a topic further from a limit of its prefix (limits.go).
 //
 // Who leads a partition, and who votes in the metadata's own raft group, is not in here.
 //

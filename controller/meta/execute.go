@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/limit"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -43,11 +44,7 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 	if err := i.checkRestoring(c); err != nil {
 		return nil, nil, err
 	}
-	e := execution{
-		image:  i,
-		env:    env,
-		layers: config.NewLayers(env.Static, i.BrokerConfig(""), i.BrokerConfig(nodeName(env.Node))),
-	}
+	e := i.newExecution(env)
 	var res Result
 	var err error
 	switch c := c.(type) {
@@ -144,10 +141,17 @@ type execution struct {
 
 	progress progress
 
+	limits    *limit.Checker // nil until a change meets a limit
+	newLimits int            // limits that the command has added
+
 	groupConfigGrowth int // bytes that the command has added to the group settings
 	newSubscriptions  int // client metrics subscriptions that the command has added
 	topicUsage        map[string]topicUsage
 	groupConfigUsage  int // bytes of group settings that the command's user is charged for; 0 until they are counted
+}
+
+func (i *Image) newExecution(env Env) *execution {
+	return &execution{image: i, env: env, layers: config.NewLayers(env.Static, i.BrokerConfig(""), i.BrokerConfig(nodeName(env.Node)))}
 }
 
 func (e *execution) emit(r ...Record) { e.records = append(e.records, r...) }

@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/limit"
 	"github.com/sluicelog/sluice/controller/quota"
 	"github.com/sluicelog/sluice/controller/removal"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -39,6 +40,7 @@ type Image struct {
 	backups       backupState
 	topicRestores topicRestores
 	quotas        quotaRules
+	limits        *limit.Set
 	clientMetrics tree[string, clientMetricsRecord]
 	schemas       *Schemas // nil: none
 }

@@ -170,7 +170,7 @@ func (e *execution) createMirrored(c SyncMirror) error {
 	}
 	e.emit(mirroredTopicRecord{MirroredTopic{Name: c.Topic, Mirror: c.Mirror, SourceID: c.SourceID.String(), Copied: names}})
 	e.mirrors = true
-	res, err := e.createTopics(CreateTopics{Topics: []NewTopic{t}, Internal: t.Name == SchemasTopic})
+	res, err := e.createTopics(CreateTopics{Topics: []NewTopic{t}, Internal: t.Name == SchemasTopic, IgnoreLimits: true})
 	if err != nil {
 		return err
 	}

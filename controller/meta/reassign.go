@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -105,7 +106,7 @@ func (e *execution) reassign(
 			return p.Version, kafkaproto.Faultf(kerr.InvalidReplicationFactor,
 				"The replication factor is changed from %d to %d", have, len(target))
 		}
-		if err := e.checkRacks(t, r); err != nil {
+		if err := cmp.Or(e.checkRacks(t, r), e.admitReplicas(t, p, r)); err != nil {
 			return p.Version, err
 		}
 	}

@@ -217,6 +217,7 @@ var recordTypes = map[string]recordType{
 
 	"CLIENT_QUOTA_RECORD":   declare[quotaRecord](feature.Level5),
 	"CLIENT_METRICS_RECORD": declare[clientMetricsRecord](feature.Level5),
+	"LIMIT_RECORD":          declare[limitRecord](feature.Level14),
 
 	"SCHEMA_REGISTRY_RECORD": declare[schemasRecord](feature.Level6),
 }

@@ -36,6 +36,7 @@ var goldenRecords = []string{
 	`{"type":"CLIENT_QUOTA_RECORD","version":0,"data":{"entity":{"user":{"name":"a"},"clientId":{"default":true}},"values":{"request_percentage":"0.5"}}}`,
 	`{"type":"REMOTE_OWNER_RECORD","version":0,"data":{"tokens":["a","b"],"established":true}}`,
 	`{"type":"REMOTE_PURGE_RECORD","version":0,"data":{"topicId":"AAAAAAAAAAAAAAAAAAAAZA","imageVersion":6,"purgedMs":7}}`,
+	`{"type":"LIMIT_RECORD","version":0,"data":{"prefix":"a.","values":{"max_partitions":"5","retention.ms":"..5"}}}`,
 	`{"type":"CLIENT_METRICS_RECORD","version":0,"data":{"name":"s","config":{"metrics":"*"}}}`,
 	`{"type":"MIRROR_RECORD","version":0,"data":{"name":"m","mirrorVersion":1,"state":"active","source":{"brokers":["h:1"],"sasl":{"mechanism":"PLAIN","user":"u","password":"p"}},"topics":".*","owner":"User:a","facts":{"twoPhase":true}}}`,
 	`{"type":"MIRRORED_TOPIC_RECORD","version":0,"data":{"name":"c","mirror":"m","sourceTopicId":"AAAAAAAAAAAAAAAAAAAAAA","copied":["retention.ms"],"stopped":{"0":"why"}}}`,

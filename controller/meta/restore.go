@@ -70,7 +70,7 @@ type ChangeRestore struct {
 	Next Restore
 	// Topics precede the records of their topics. A topic without an entry is not restored.
 	Topics []RestoredTopic
-	// Records are encoded records of a backup. A user, quota or setting that the cluster has already is kept.
+	// Records are encoded records of a backup. A user, quota, limit or setting that the cluster has already is kept.
 	Records []string
 	// NextProducerID is the lowest id that is issued afterwards.
 	NextProducerID kafkaproto.ProducerID
@@ -278,6 +278,8 @@ func (e *execution) restoreRecord(text string) error {
 			!slices.ContainsFunc(img.ScramCredentials(r.User), func(c ScramCredential) bool { return c.Mechanism == r.Mechanism })
 	case quotaRecord:
 		wanted = img.Quota(r.Entity) == nil
+	case limitRecord:
+		wanted = img.limits.Values(r.Prefix) == nil
 	case groupConfigRecord:
 		wanted = img.GroupConfig(r.Group) == nil
 	case clientMetricsRecord:

@@ -45,6 +45,7 @@ type ScramCredential struct {
 	Salt       []byte         `json:"salt"`
 	StoredKey  []byte         `json:"storedKey"`
 	ServerKey  []byte         `json:"serverKey"`
+	Origin     ScramOrigin    `json:"origin,omitempty" level:"14"`
 }
 
 // ScramChange stores a credential, or deletes the one with its user and mechanism.
@@ -53,7 +54,7 @@ type ScramChange struct {
 	Delete     bool
 }
 
-// AlterScramCredentials changes at most one credential per user. Its result is ScramCredentialsAltered.
+// AlterScramCredentials changes one credential per user, or a pair. Its result is ScramCredentialsAltered.
 type AlterScramCredentials struct{ Changes []ScramChange }
 
 // BootstrapScramCredentials stores credentials unless the cluster has ever had one. Its result is
@@ -214,34 +215,35 @@ func (e *execution) credentialCommand(c Command) (Result, error) {
 }
 
 func (e *execution) alterScram(c AlterScramCredentials) (Result, error) {
-	counts := make(map[string]int)
+	byUser := make(map[string][]ScramChange)
 	for _, change := range c.Changes {
-		counts[change.Credential.User]++
+		byUser[change.Credential.User] = append(byUser[change.Credential.User], change)
 	}
 	var res ScramCredentialsAltered
 	deleted := make(map[string]bool)
 	users := treeLen(e.image.credentials.scram)
 	for _, change := range c.Changes {
 		row := AlteredUser{Name: change.Credential.User}
+		changes := byUser[row.Name]
 		isNew := e.image.ScramCredentials(row.Name) == nil
 		switch {
-		case counts[row.Name] == 0: // already reported
+		case changes == nil: // already reported
 			continue
-		case counts[row.Name] > 1:
+		case len(changes) > 1 && !isPair(changes):
 			row.Err = kafkaproto.Faultf(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
 		case change.Delete:
-			last := len(e.image.ScramCredentials(row.Name)) == 1
-			if row.Err = e.deleteScram(change.Credential); row.Err == nil && last {
+			last := isPair(changes) || len(e.image.ScramSurvivors(row.Name, change.Credential.Mechanism)) == 0
+			if row.Err = e.changeScram(changes); row.Err == nil && last {
 				deleted["User:"+row.Name] = true
 			}
 		case isNew && users >= maxScramUsers:
 			row.Err = kafkaproto.Faultf(kerr.PolicyViolation, "The cluster has the maximum of %d SCRAM users", maxScramUsers)
 		default:
-			if row.Err = e.storeScram(change.Credential); row.Err == nil && isNew {
+			if row.Err = e.changeScram(changes); row.Err == nil && isNew {
 				users++
 			}
 		}
-		delete(counts, row.Name)
+		delete(byUser, row.Name)
 		res.Users = append(res.Users, row)
 	}
 	removeTokensOf(e, deleted)
@@ -266,7 +268,7 @@ func (e *execution) storeScram(c ScramCredential) error {
 	if err := c.Check(); err != nil {
 		return err
 	}
-	e.emit(scramRecord{c})
+	e.emit(scramRecord{e.withOrigin(c)})
 	return nil
 }
 

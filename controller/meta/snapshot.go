@@ -38,6 +38,9 @@ func (i *Image) Snapshot() []Record {
 	for rule := range i.Quotas() {
 		records = append(records, quotaRecord{Entity: rule.Entity, Values: rule.Limits.Values()})
 	}
+	for _, l := range i.limits.All() {
+		records = append(records, limitRecord{Prefix: l.Prefix, Values: l.Values})
+	}
 	for subscription := range treeAll(i.clientMetrics) {
 		records = append(records, subscription)
 	}

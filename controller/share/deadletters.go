@@ -220,7 +220,9 @@ func (p *partition) createLetterTopic(name string) {
 		topic.Config = append(topic.Config, meta.ConfigValue{Name: age.Name, Value: new("-1")})
 	}
 
-	p.s.o.Submit(meta.CreateTopics{Topics: []meta.NewTopic{topic}}, func(result meta.Result, err error) {
+	// Without its dead-letter topic a queue stops. The field needs the feature level that limits have.
+	create := meta.CreateTopics{Topics: []meta.NewTopic{topic}, IgnoreLimits: p.s.o.Image().Limits().Len() > 0}
+	p.s.o.Submit(create, func(result meta.Result, err error) {
 		switch created, ok := result.(meta.CreateTopicsResult); {
 		case !ok || err != nil:
 		case created.Topics[0].Err == nil && p.s.o.OnLetterTopic != nil:
