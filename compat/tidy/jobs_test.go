@@ -22,7 +22,7 @@ var reportedOtherwise = map[string]string{
 	"replica/group/flush.go":                                "commit_stalled",
 	"replica/transport/":                                    "broker_fenced",
 
-	"cmd/sluice/node/authentication.go":   "the node is not ready",
+	"cmd/sluice/node/first_users.go":      "the node is not ready",
 	"controller/quorum/enroll.go":         "the node is not ready",
 	"controller/quorum/founding_stall.go": "the node is not ready",
 	"controller/quorum/level.go":          "sluice cluster upgrade names the node",

@@ -2,6 +2,8 @@ package calls
 
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/calls/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/passwords"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/prefixes"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -52,6 +54,14 @@ var (
 	}
 	// Abandoned lists the groups with abandoned offsets that the broker coordinates.
 	Abandoned = Call[Empty, []AbandonedGroup]{Tag: 0x53D0, Name: "list of abandoned groups", Needs: anyone, Alone: true}
+	// Limits has the limits by prefix, with their use and the topics that break them. The query has room for a file of apply.
+	Limits = Call[prefixes.Query, prefixes.Report]{Tag: 0x53E0, Name: "list of limits", Needs: anyone, Alone: true, MaxQuery: 4 << 20}
+	// StoredByPrefix has the bytes of the broker's replicas under each limited prefix.
+	StoredByPrefix = Call[Empty, map[string]prefixes.Stored]{Tag: 0x53E1, Name: "count of bytes by prefix", Needs: anyone, Alone: true}
+	// Passwords compares passwords with the users' credentials. Its permission is the one that replaces them.
+	Passwords = Call[[]passwords.Query, map[string][]passwords.Credential]{
+		Tag: 0x53E2, Name: "comparison of passwords", Needs: []acl.Operation{acl.Alter}, Alone: true, MaxQuery: 1 << 20,
+	}
 	// Progress has the samples of all brokers for one group. The query has room for a few thousand topics.
 	Progress = Call[ProgressQuery, activity.Report]{
 		Tag: 0x51FB, Name: "progress report", Needs: describer, On: func(q ProgressQuery) acl.Resource { return acl.Group(q.Group) },

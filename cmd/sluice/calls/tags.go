@@ -39,6 +39,12 @@ const (
 	// Authors, in CreateTopics or the first resource of IncrementalAlterConfigs, names the authors of the jobs that the
 	// request sets up. Naming another user needs Alter on the cluster.
 	Authors Tag[[]authors.Job, Empty] = 0x51F9
+	// InTrial, in a dry run of CreateTopics or CreatePartitions or in the first resource of IncrementalAlterConfigs, skips
+	// the limits by prefix. The client then asks Limits about all its dry runs together.
+	InTrial Tag[Empty, Empty] = 0x53E0
+	// AllCredentials, in AlterUserScramCredentials, says that the client gives all credentials of a user one password, or
+	// deletes all. From feature level 14 the request may have both of them.
+	AllCredentials Tag[Empty, Empty] = 0x53E2
 )
 
 type authorsKey struct{}

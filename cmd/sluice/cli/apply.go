@@ -14,13 +14,20 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 )
 
+type applyOptions struct {
+	form        string
+	dryRun, yes bool
+	// listsUndeclared is true if prefix was given, which may be empty.
+	listsUndeclared bool
+	prefix          string
+}
+
 func (e *env) applyCommand() *cobra.Command {
 	var paths []string
-	var form string
-	var dryRun, yes bool
+	var o applyOptions
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE...",
-		Short: "Create or update schemas, topics, queues, views, ACLs and quotas from YAML files",
+		Short: "Create or update topics, queues, views, schemas, users, ACLs, quotas and limits from YAML files",
 		Long: `Validates all files, prints the difference and then applies it. It never deletes a resource or a setting, and
 it is safe to repeat. A setting that would delete stored records needs a confirmation.
 It reads Strimzi's KafkaTopic, and the ACLs and quotas of its KafkaUser. "sluice export" writes the native format:
@@ -38,15 +45,23 @@ It reads Strimzi's KafkaTopic, and the ACLs and quotas of its KafkaUser. "sluice
   quotas:
     - {user: shop, producer_byte_rate: 10MiB}
   schemas:
-    - {subject: orders-value, file: order.avsc, compatibility: FULL}`,
+    - {subject: orders-value, file: order.avsc, compatibility: FULL}
+  limits:
+    - {prefix: shop., max_partitions: 200, min_replicas: 3, config: {retention.ms: ..30d}}
+  users:
+    - {name: shop, password_file: shop.password}      # or password_env: VARIABLE`,
 		Example: `  sluice apply -f cluster.yaml --dry-run
+  sluice apply -f shop.yaml --dry-run --undeclared shop
   sluice apply -f topics.yaml -f acls.yaml
   sluice apply -f manifests/
   kubectl get kafkatopics,kafkausers -o yaml | sluice apply -f -
   sluice export -b old:9092 | sluice apply -f -`,
 		Args:        cobra.ArbitraryArgs,
 		Annotations: map[string]string{clientVerb: "yes"},
-		RunE: func(_ *cobra.Command, more []string) error {
+		RunE: func(cmd *cobra.Command, more []string) error {
+			if o.listsUndeclared = cmd.Flags().Changed("undeclared"); o.listsUndeclared && !o.dryRun {
+				return usagef("--undeclared needs --dry-run, because apply deletes nothing")
+			}
 			// A shell expands -f *.yaml to further arguments. After several -f, their order would be unknown.
 			if len(paths) == 0 || (len(paths) > 1 && len(more) > 0) {
 				return usagef("give each file or directory with -f, or -f - for standard input")
@@ -58,13 +73,14 @@ It reads Strimzi's KafkaTopic, and the ACLs and quotas of its KafkaUser. "sluice
 			for _, w := range f.Warnings {
 				writeTo(e.stderr, "warning: %s\n", w.Error())
 			}
-			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.apply(ctx, c, f, form, dryRun, yes) })
+			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.apply(ctx, c, f, o) })
 		},
 	}
 	cmd.Flags().StringArrayVarP(&paths, "file", "f", nil, "YAML `file`, a directory of them, or - for standard input; can be repeated")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the files and print the difference without changing anything")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt for settings that delete records")
-	outputFlag(cmd, &form, formTable)
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "validate the files and print the difference without changing anything")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt for settings that delete records")
+	cmd.Flags().StringVar(&o.prefix, "undeclared", "", "with --dry-run, also list what the cluster has under this `prefix` and the files lack")
+	outputFlag(cmd, &o.form, formTable)
 	return cmd
 }
 
@@ -83,10 +99,11 @@ func (e *env) readManifest(paths []string) (*manifest.File, error) {
 	return l.File()
 }
 
-func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form string, dryRun, yes bool) error {
+func (e *env) apply(ctx context.Context, c *client, f *manifest.File, o applyOptions) error {
 	registry, closeRegistry := e.lazyRegistry()
 	defer closeRegistry()
-	plan, err := f.Compare(ctx, manifest.Cluster{Client: c.service(), Registry: registry, Timeout: e.timeout})
+	cluster := manifest.Cluster{Client: c.service(), Registry: registry, Environ: e.environ, Timeout: e.timeout}
+	plan, err := f.Compare(ctx, cluster)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -97,23 +114,20 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form strin
 		e.warn("%s", text)
 	}
 	e.warnOfDenials(plan.Denials)
-	if len(plan.Changes) == 0 && (form == formTable || form == formWide) {
-		form = ""
-	}
-	if err := show(e, form, changeListing(), plan.Changes); err != nil {
+	if err := e.showChanges(ctx, cluster, f, plan.Changes, o); err != nil {
 		return err
 	}
 	switch changes := count(int64(len(plan.Changes)), "change"); {
 	case len(plan.Changes) == 0:
 		e.say("no changes")
-	case dryRun:
+	case o.dryRun:
 		for _, lost := range plan.Losses {
 			e.say("would delete %s", lost)
 		}
 		e.say("would apply %s", changes)
 	default:
 		if len(plan.Losses) > 0 {
-			if _, err := e.confirm("delete", plan.Losses, yes, false); err != nil {
+			if _, err := e.confirm("delete", plan.Losses, o.yes, false); err != nil {
 				return err
 			}
 		}
@@ -142,6 +156,25 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form strin
 	return nil
 }
 
+func (e *env) showChanges(ctx context.Context, cluster manifest.Cluster, f *manifest.File, lines []manifest.Change, o applyOptions) error {
+	if o.listsUndeclared {
+		cluster.Registry = e.optionalRegistry(cluster.Registry)
+		undeclared, unread, err := f.Undeclared(ctx, cluster, o.prefix)
+		if err != nil {
+			return err
+		}
+		for _, denial := range unread {
+			e.warn("the list of undeclared resources is incomplete: %v", denial)
+		}
+		lines = append(slices.Clone(lines), undeclared...)
+	}
+
+	if len(lines) == 0 && (o.form == formTable || o.form == formWide) {
+		o.form = ""
+	}
+	return show(e, o.form, changeListing(), lines)
+}
+
 func changeListing() listing[manifest.Change] {
 	return listing[manifest.Change]{
 		name: func(c manifest.Change) string { return c.Kind + "/" + c.Name }, untruncated: true,
@@ -161,7 +194,7 @@ func (e *env) exportCommand() *cobra.Command {
 	all := strings.Join(manifest.Sections, ", ")
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Print schemas, topics, queues, views, ACLs and quotas as a file for \"sluice apply\"",
+		Short: "Print topics, queues, views, schemas, ACLs, quotas and limits as a file for \"sluice apply\"",
 		Long: `Includes the topics that you may describe, except internal ones. Records, offsets, users, mirrors and broker
 settings are not exported. If anything cannot be read, the command fails and prints nothing. A cluster needs no
 schema registry, unless --only names the schemas.`,

@@ -138,7 +138,7 @@ func (e *env) root() *cobra.Command {
 		e.consumeCommand(), e.getCommand(), e.messageCommand(), e.groupCommand(), e.configCommand(), e.logCommand(),
 		e.benchCommand(), e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.contextCommand(), e.clusterCommand(), e.mirrorCommand(),
 		e.userCommand(), e.queueCommand(), e.redriveCommand(), e.aclCommand(), e.quotaCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
-	root.AddCommand(e.applyCommand(), e.exportCommand(), e.kubernetesCommand())
+	root.AddCommand(e.applyCommand(), e.exportCommand(), e.limitCommand(), e.kubernetesCommand())
 	root.AddCommand(e.recoverCommand(), e.remoteCommand(), e.schemaCommand(), e.docsCommand())
 	usageErrors(root)
 	acceptDurations(root)

@@ -2,18 +2,11 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/controller/meta"
-	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
-	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // loadAuthentication runs before the data directory is opened, so that a bad setting changes nothing.
@@ -23,29 +16,6 @@ func (n *Node) loadAuthentication(ctx context.Context) (err error) {
 		Image: func() *meta.Image { return n.controller.Image() },
 	})
 	return err
-}
-
-// bootstrapUsers stores the credentials of sluice.bootstrap.scram. It runs before the client listeners open.
-func (n *Node) bootstrapUsers(ctx context.Context) error {
-	command := meta.BootstrapScramCredentials{Credentials: n.authn.BootstrapCredentials()}
-	if len(command.Credentials) == 0 {
-		return nil
-	}
-	for n.controller.Image().ScramSeed() == nil {
-		result, err := quorum.Call[meta.ScramCredentialsAltered](n.controller, command)
-		switch {
-		case len(result.Users) > 0:
-			n.o.Logger.Info("stored the credentials of sluice.bootstrap.scram", "count", len(result.Users))
-			return nil
-		case ctx.Err() != nil || err != nil && !kerr.IsRetriable(err) || n.controller.Err() != nil:
-			return fmt.Errorf("sluice.bootstrap.scram (--add-scram): %w", errors.Join(err, ctx.Err()))
-		case err != nil:
-			n.o.Logger.Warn("failed to store the credentials of sluice.bootstrap.scram; retrying", "error", err)
-			task.Pause(clock.System, time.Second, ctx.Done())
-		}
-	}
-	n.o.Logger.Info("sluice.bootstrap.scram has no effect: the cluster's first SCRAM users were already stored")
-	return nil
 }
 
 // watchCredentials ends the sessions of a user or delegation token before its deletion is confirmed. A session of the

@@ -212,6 +212,16 @@ var accessOperations = []operation{{
 	command: "quota delete user=alice consumer_byte_rate --dry-run",
 	dialog:  "/security/quotas/edit", form: []string{"user=alice", "quota=consumer_byte_rate"},
 	refused: true, want: `has no quota "consumer_byte_rate"`,
+}, {
+	command: "limit set t retention.ms=30d..1h --dry-run",
+	dialog:  "/security/limits/edit", form: []string{"prefix=t", "limits=retention.ms=30d..1h"},
+	manifest: `limits: [{prefix: t, config: {retention.ms: 30d..1h}}]`,
+	refused:  true, want: `its lower end comes first`,
+}, {
+	command: "limit set sta max_partitions=5 --dry-run",
+	dialog:  "/security/limits/edit", form: []string{"prefix=sta", "limits=max_partitions=5"},
+	manifest: `limits: [{prefix: sta, max_partitions: 5}]`,
+	want:     `have 6 partitions, and its limit is max_partitions=5|max_partitions 6 5`,
 }}
 
 var clusterOperations = []operation{{

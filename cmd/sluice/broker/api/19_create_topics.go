@@ -20,7 +20,7 @@ func (b *Broker) createTopics(r *Request) {
 		r.Respond(resp)
 		return
 	}
-	cmd := meta.CreateTopics{ValidateOnly: req.ValidateOnly}
+	cmd := meta.CreateTopics{ValidateOnly: req.ValidateOnly, IgnoreLimits: b.leavesLimitsToTrial(req.ValidateOnly, &req.UnknownTags)}
 	cmd.User, cmd.UserLimit = r.topicUser()
 	named := r.namedAuthors()
 	for i := range req.Topics {

@@ -11,7 +11,7 @@ import (
 // new partitions are open when the answer goes out. ACL: Alter Topic.
 func (b *Broker) createPartitions(r *Request) {
 	req := r.Body.(*kmsg.CreatePartitionsRequest)
-	cmd := meta.CreatePartitions{ValidateOnly: req.ValidateOnly}
+	cmd := meta.CreatePartitions{ValidateOnly: req.ValidateOnly, IgnoreLimits: b.leavesLimitsToTrial(req.ValidateOnly, &req.UnknownTags)}
 	cmd.User, cmd.UserLimit = r.topicUser()
 	for _, t := range req.Topics {
 		g := meta.GrowTopic{Name: t.Topic, Count: t.Count}

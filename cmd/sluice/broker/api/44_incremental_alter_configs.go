@@ -20,6 +20,7 @@ func (b *Broker) incrementalAlterConfigs(r *Request) {
 		}
 		cmd.Resources = append(cmd.Resources, res)
 	}
+	cmd.IgnoreLimits = len(req.Resources) > 0 && b.leavesLimitsToTrial(req.ValidateOnly, &req.Resources[0].UnknownTags)
 	r.recordAuthors(cmd.Resources)
 	b.alter(r, cmd, func(altered []meta.AlteredResource) {
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -25,7 +26,15 @@ func (b *Broker) alterUserScramCredentials(r *Request) {
 		}
 		changes = append(changes, meta.ScramChange{Credential: authn.WithKeys(credential, u.SaltedPassword)})
 	}
+	isOwnCommand := calls.AllCredentials.Has(&req.UnknownTags)
+	if isOwnCommand && len(changes) == 2 {
+		changes[0].Credential.Origin = meta.ScramPaired
+		changes[1].Credential.Origin = meta.ScramPaired
+	}
 	r.Recycle()
+
+	before := b.Controller.Image()
+	changes, withheld := b.withholdLastSuperUser(changes)
 	b.Controller.SubmitFor(r.memoryOwner(), meta.AlterScramCredentials{Changes: changes}, func(result meta.Result, err error) {
 		altered, _ := result.(meta.ScramCredentialsAltered)
 		if err != nil {
@@ -35,7 +44,10 @@ func (b *Broker) alterUserScramCredentials(r *Request) {
 			}
 		}
 		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
-		for _, user := range withoutRepeats(altered.Users, func(u *meta.AlteredUser) string { return u.Name }) {
+		for _, user := range withoutRepeats(append(altered.Users, withheld...), func(u *meta.AlteredUser) string { return u.Name }) {
+			if user.Err == nil && !isOwnCommand {
+				b.warnOfOldPair(before, user.Name)
+			}
 			resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{
 				User: user.Name, ErrorCode: kafkaproto.Code(user.Err), ErrorMessage: kafkaproto.Message(user.Err),
 			})

@@ -130,6 +130,9 @@ func auditedSetting(kind kmsg.ConfigResourceType, name string, value *string) st
 	if _, isLevel := loggers.ParseLevel(*value); isLevel && kind == kmsg.ConfigResourceTypeBrokerLogger {
 		return fmt.Sprintf("%s=%q", name, *value)
 	}
+	if meta.ResourceType(kind) == meta.ResourceLimit {
+		return fmt.Sprintf("%.80s=%.300q", name, *value)
+	}
 	for _, find := range []func(string) (*config.Key, bool){config.BrokerKey, config.TopicKey, config.GroupKey, config.ClientMetrics{}.Key} {
 		if key, ok := find(name); ok && !key.Sensitive() {
 			return fmt.Sprintf("%s=%.300q", name, *value)
@@ -187,7 +190,9 @@ func (r *Request) changedConfig(of describedResource, code int16, change string)
 
 func (r *Request) recordConfigChange(of describedResource, code int16, change string) {
 	resource := configResource(of.kind, of.name)
-	if resource.Type == acl.TypeCluster {
+	if meta.ResourceType(of.kind) == meta.ResourceLimit {
+		change = fmt.Sprintf("LIMIT %.250q: %s", of.name, change)
+	} else if resource.Type == acl.TypeCluster {
 		change = fmt.Sprintf("%s %.100q: %s", of.kind, of.name, change)
 	}
 	r.recordChange(resource, code, change)

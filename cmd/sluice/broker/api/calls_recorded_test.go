@@ -55,6 +55,9 @@ var releasedCalls = []releasedCall{
 	{name: "Decisions", tag: 0x5210},
 	{name: "Progress", tag: 0x51FB, query: `{"group":"g"}`, limit: 256 << 10},
 	{name: "Abandoned", tag: 0x53D0},
+	{name: "Limits", tag: 0x53E0, query: "{}"},
+	{name: "StoredByPrefix", tag: 0x53E1},
+	{name: "Passwords", tag: 0x53E2, query: `[{"user":"nobody"}]`},
 }
 
 // callCombinations begins with the one that Sluice's clients send. The others show which call wins.

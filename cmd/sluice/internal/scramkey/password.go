@@ -47,6 +47,18 @@ func SaltPassword(c meta.ScramCredential, password string) ([]byte, error) {
 	return pbkdf2.Key(newHash, password, c.Salt, int(c.Iterations), newHash().Size())
 }
 
+// WithPassword returns c with the keys of a password.
+func WithPassword(c meta.ScramCredential, password string) (meta.ScramCredential, error) {
+	client, err := Variants[c.Mechanism].Hash.NewClientUnprepped(c.User, password, "")
+	if err != nil {
+		return c, err
+	}
+
+	keys, err := client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: string(c.Salt), Iters: int(c.Iterations)})
+	c.StoredKey, c.ServerKey = keys.StoredKey, keys.ServerKey
+	return c, err
+}
+
 // NewSalt returns a random salt that looks like the salt of an unknown user.
 func NewSalt() []byte {
 	random := make([]byte, saltBytes)

@@ -12,10 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/input"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // User is a SCRAM user.
@@ -82,7 +84,7 @@ func describeUsers(ctx context.Context, c *ops.Client, names ...string) ([]User,
 	return users, nil
 }
 
-// alterUser changes one credential. The protocol allows one per user and request.
+// alterUser sends a request for one user.
 func alterUser(ctx context.Context, c *ops.Client, req kmsg.AlterUserSCRAMCredentialsRequest, action string) error {
 	attempts := 0
 	return c.Do(ctx, func(c *ops.Client) error {
@@ -100,14 +102,38 @@ func alterUser(ctx context.Context, c *ops.Client, req kmsg.AlterUserSCRAMCreden
 	})
 }
 
-// DeleteUser deletes the credentials that Users returned. A request may name a user only once, so each of the at most
-// two credentials takes a round trip.
+// DeleteUser deletes the credentials that Users returned.
 func DeleteUser(ctx context.Context, c *ops.Client, user User) error {
-	for _, credential := range user.Credentials {
+	return alterAll(ctx, c, user, "delete", func(req *kmsg.AlterUserSCRAMCredentialsRequest, credential Credential) error {
 		mechanism, _ := scramkey.Mechanism(credential.Mechanism)
+		req.Deletions = append(req.Deletions, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: user.Name, Mechanism: int8(mechanism)})
+		return nil
+	})
+}
+
+// alterAll changes all credentials of a user. From feature level 14 that is one step, which ends no session of a user
+// that remains. Otherwise a request may name a user only once.
+func alterAll(ctx context.Context, c *ops.Client, user User, verb string, add func(*kmsg.AlterUserSCRAMCredentialsRequest, Credential) error) error {
+	together, err := c.Groups().HasLevel(ctx, feature.Level14)
+	if err != nil {
+		return err
+	}
+	perRequest := 1
+	if together {
+		perRequest = len(scramkey.Variants)
+	}
+
+	for some := range slices.Chunk(user.Credentials, perRequest) {
 		req := kmsg.NewAlterUserSCRAMCredentialsRequest()
-		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user.Name, Mechanism: int8(mechanism)}}
-		if err := alterUser(ctx, c, req, fmt.Sprintf("delete the %s credential of %q", credential.Mechanism, user.Name)); err != nil {
+		calls.AllCredentials.Ask(&req.UnknownTags)
+		for _, credential := range some {
+			if err := add(&req, credential); err != nil {
+				return err
+			}
+		}
+
+		action := fmt.Sprintf("%s the %s credential of %q", verb, User{Credentials: some}.Mechanisms(), user.Name)
+		if err := alterUser(ctx, c, req, action); err != nil {
 			return err
 		}
 	}
@@ -191,17 +217,22 @@ func SetPassword(ctx context.Context, c *ops.Client, change PasswordChange) (use
 	default:
 		user = users[0]
 	}
-	for _, credential := range user.Credentials {
+	return user, alterAll(ctx, c, user, "store", func(req *kmsg.AlterUserSCRAMCredentialsRequest, credential Credential) error {
 		credential.Iterations = cmp.Or(change.Iterations, credential.Iterations)
-		if err := SetCredential(ctx, c, name, credential, change.Password); err != nil {
-			return user, err
-		}
-	}
-	return user, nil
+		return addUpsertion(req, name, credential, change.Password)
+	})
 }
 
-// SetCredential stores a salted hash of a password for one mechanism, and keeps the user's other credentials.
+// SetCredential stores a salted hash of a password for one mechanism, as a Kafka client does.
 func SetCredential(ctx context.Context, c *ops.Client, name string, credential Credential, password string) error {
+	req := kmsg.NewAlterUserSCRAMCredentialsRequest()
+	if err := addUpsertion(&req, name, credential, password); err != nil {
+		return err
+	}
+	return alterUser(ctx, c, req, fmt.Sprintf("store the %s credential of %q", credential.Mechanism, name))
+}
+
+func addUpsertion(req *kmsg.AlterUserSCRAMCredentialsRequest, name string, credential Credential, password string) error {
 	next := meta.ScramCredential{Iterations: credential.Iterations, Salt: scramkey.NewSalt()}
 	var known bool
 	if next.Mechanism, known = scramkey.Mechanism(credential.Mechanism); !known {
@@ -212,9 +243,8 @@ func SetCredential(ctx context.Context, c *ops.Client, name string, credential C
 		return err
 	}
 
-	req := kmsg.NewAlterUserSCRAMCredentialsRequest()
-	req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+	req.Upsertions = append(req.Upsertions, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 		Name: name, Mechanism: int8(next.Mechanism), Iterations: next.Iterations, Salt: next.Salt, SaltedPassword: salted,
-	}}
-	return alterUser(ctx, c, req, fmt.Sprintf("store the %s credential of %q", credential.Mechanism, name))
+	})
+	return nil
 }

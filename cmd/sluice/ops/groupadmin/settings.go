@@ -8,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/prefixes"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
+	"github.com/sluicelog/sluice/controller/limit"
 )
 
 // Settings returns the stored and inherited settings of a group id. The group need not exist.
@@ -58,7 +60,22 @@ func AlterRequest(
 	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
 	req.Resources = append(req.Resources, resource)
 	calls.NameAuthors(ctx, &req.Resources[0].UnknownTags, name) // The client drops the request's own tags when it routes the resources.
+	if validateOnly && kind == kmsg.ConfigResourceTypeTopic && noteInTrial(ctx, name, changes) {
+		calls.InTrial.Ask(&req.Resources[0].UnknownTags)
+	}
 	return req
+}
+
+// noteInTrial reports whether the context's trial judges a topic's new settings. A trial knows only values that are set.
+func noteInTrial(ctx context.Context, topic string, changes []kadm.AlterConfig) bool {
+	planned := limit.Planned{Name: topic, Config: make(map[string]string)}
+	for _, c := range changes {
+		if c.Op != kadm.SetConfig || c.Value == nil {
+			return false
+		}
+		planned.Config[c.Name] = *c.Value
+	}
+	return prefixes.Note(ctx, planned)
 }
 
 // AlterSettings applies all changes or none.

@@ -40,6 +40,12 @@ func (a Admin) finalized(ctx context.Context, level feature.Level, subject strin
 	return finalized, err
 }
 
+// HasLevel reports whether the cluster is a Sluice cluster that has finalized a level.
+func (a Admin) HasLevel(ctx context.Context, level feature.Level) (bool, error) {
+	finalized, err := a.finalized(ctx, feature.Base, "")
+	return feature.Level(finalized[feature.Name]) >= level, err
+}
+
 // RequireLevel fails if the cluster is a Sluice cluster that has not finalized a level.
 func (a Admin) RequireLevel(ctx context.Context, level feature.Level, subject string) error {
 	_, err := a.finalized(ctx, level, subject)

@@ -32,7 +32,7 @@ var localSettings = []string{
 func Export(ctx context.Context, c Cluster, sections []string) ([]byte, error) {
 	f := &File{}
 	if slices.ContainsFunc(sections, func(s string) bool { return s == "topics" || s == "queues" || s == "views" }) {
-		if err := f.exportTopics(ctx, c); err != nil {
+		if err := f.exportTopics(ctx, c, ""); err != nil {
 			return nil, err
 		}
 	}
@@ -44,13 +44,16 @@ func Export(ctx context.Context, c Cluster, sections []string) ([]byte, error) {
 	for _, s := range []struct {
 		name   string
 		export step
-	}{{"acls", f.exportACLs}, {"quotas", f.exportQuotas}} {
+	}{{"acls", f.exportACLs}, {"quotas", f.exportQuotas}, {"limits", f.exportLimits}} {
 		if !slices.Contains(sections, s.name) {
 			continue
 		}
 		if err := c.run(ctx, s.export); err != nil {
 			return nil, err
 		}
+	}
+	if len(f.limits) == 0 && len(sections) > 1 { // earlier releases can then read the file
+		sections = slices.DeleteFunc(slices.Clone(sections), func(s string) bool { return s == "limits" })
 	}
 	if !slices.Contains(sections, "schemas") {
 		return f.encode(sections, nil)
@@ -70,12 +73,13 @@ func portable(values map[string]string) map[string]string {
 	return values
 }
 
-func (f *File) exportTopics(ctx context.Context, c Cluster) error {
+func (f *File) exportTopics(ctx context.Context, c Cluster, prefix string) error {
 	all, err := c.topics(ctx)
 	if err != nil {
 		return err
 	}
 	delete(all, meta.SchemasTopic) // The registry creates it.
+	maps.DeleteFunc(all, func(name string, _ *topic) bool { return !strings.HasPrefix(name, prefix) })
 	names := slices.Sorted(maps.Keys(all))
 	if err := c.loadSettings(ctx, all, slices.Clone(names)); err != nil {
 		return err
@@ -210,9 +214,11 @@ func (f *File) encode(sections []string, schemas []schemaEntry) ([]byte, error) 
 		ACLs    *[]*aclEntry   `yaml:"acls,omitempty"`
 		Quotas  *[]quotaEntry  `yaml:"quotas,omitempty"`
 		Schemas *[]schemaEntry `yaml:"schemas,omitempty"`
+		Limits  *[]limitEntry  `yaml:"limits,omitempty"`
 	}{
 		section(sections, "topics", f.topics), section(sections, "queues", f.queues), section(sections, "views", f.views), f.authorEntries(sections),
 		section(sections, "acls", f.aclEntries()), section(sections, "quotas", f.quotaEntries()), section(sections, "schemas", schemas),
+		section(sections, "limits", f.limitEntries()),
 	}
 	var root yaml.Node
 	if err := root.Encode(document); err != nil {

@@ -22,8 +22,8 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// Sections are the top-level keys of a file.
-var Sections = []string{"topics", "queues", "views", "acls", "quotas", "schemas"}
+// Sections are the top-level keys of a file that Export writes.
+var Sections = []string{"topics", "queues", "views", "acls", "quotas", "schemas", "limits"}
 
 // File is a valid manifest.
 type File struct {
@@ -35,6 +35,8 @@ type File struct {
 	views  []view
 	acls   []grant
 	quotas []limit
+	limits []prefixLimit
+	users  []user
 	// schemas are in the order of their registration.
 	schemas []schema
 	// authors is a section that accompanies topics, queues and views.

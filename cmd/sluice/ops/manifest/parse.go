@@ -59,7 +59,7 @@ func (r *reader) document(f *File, root *yaml.Node) int {
 	if sections["kind"].value != nil {
 		return r.kubernetes(f, root, sections, false)
 	}
-	r.checkKeys(sections, "the file", slices.Concat(Sections, []string{"authors"})...)
+	r.checkKeys(sections, "the file", slices.Concat(Sections, []string{"users", "authors"})...)
 	for _, n := range r.items(sections["topics"]) {
 		f.topics = append(f.topics, r.topic(n, r.mapping(n, "a topic", topicKeys...), topicSetting))
 	}
@@ -80,6 +80,12 @@ func (r *reader) document(f *File, root *yaml.Node) int {
 	}
 	for _, n := range r.items(sections["schemas"]) {
 		f.schemas = append(f.schemas, r.schema(n))
+	}
+	for _, n := range r.items(sections["limits"]) {
+		r.addPrefixLimit(f, n)
+	}
+	for _, n := range r.items(sections["users"]) {
+		r.addUser(f, n)
 	}
 	return len(sections)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/prefixes"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/access"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
@@ -12,8 +13,8 @@ import (
 
 // Change is one line of the difference between a file and a cluster.
 type Change struct {
-	Action string `json:"action"` // create or update
-	Kind   string `json:"kind"`   // schema, topic, queue, view, author, acl or quota
+	Action string `json:"action"` // create, update or undeclared
+	Kind   string `json:"kind"`   // limit, schema, topic, queue, view, author, quota, acl or user
 	Name   string `json:"name"`
 	Field  string `json:"field"`
 	// From is null if the field is not set.
@@ -33,9 +34,9 @@ type Plan struct {
 	Losses []string
 	// Tiered names the topics of Losses that a restore can bring back. A name can repeat.
 	Tiered []string
-	// Skipped are the counts of partitions and replicas that differ because of Cluster.Unattended, and the stopped views.
+	// Skipped are the counts of partitions and replicas that differ because of Cluster.Unattended, the stopped views and the missing users.
 	Skipped []error
-	// Warnings describe the work of others that the new blocks end.
+	// Warnings describe the work of others that the new blocks end, and the topics that break the new limits.
 	Warnings []string
 	// Denials describe the access that the new ACLs and blocks end.
 	Denials access.Denials
@@ -102,7 +103,9 @@ func (f *File) compare(ctx context.Context, c Cluster, only failures) (*Plan, er
 	if err := p.loadTopics(ctx); err != nil {
 		return nil, err
 	}
-	p.schemas(ctx) // first, because settings and filters of topics may need them
+	ctx, trial := prefixes.WithTrial(ctx)
+	changedLimits := p.limits(ctx)
+	p.schemas(ctx) // early, because settings and filters of topics may need them
 	checkAll(ctx, p, f.topics, func(t topic) resource { return resource{"topic", t.Name, t.keepExisting} }, (*planner).topic)
 	checkAll(ctx, p, f.queues, func(q queue) resource { return resource{kind: "queue", name: q.Topic.Name} }, (*planner).queue)
 	checkAll(ctx, p, f.views, func(v view) resource { return resource{kind: "view", name: v.Name} }, (*planner).view)
@@ -114,10 +117,16 @@ func (f *File) compare(ctx context.Context, c Cluster, only failures) (*Plan, er
 	}
 	p.quotas(ctx)
 	if len(f.acls) > 0 {
-		p.check(ctx, resource{kind: "acl"}, p.acls) // ACLs come last, because they can take away the caller's own permissions.
+		p.check(ctx, resource{kind: "acl"}, p.acls) // ACLs come late, because they can take away the caller's own permissions.
+	}
+	if len(f.users) > 0 {
+		p.check(ctx, resource{kind: "user", name: "users"}, p.users) // A new user must not log in before a Deny for it exists.
 	}
 	if len(p.errs) > 0 {
 		return nil, errors.Join(p.errs...)
+	}
+	if err := p.tryLimits(ctx, changedLimits, trial); err != nil {
+		return nil, err
 	}
 	return &p.Plan, nil
 }

@@ -63,7 +63,7 @@ func (s *Startup) Attempt(ctx context.Context, c Cluster) (unapplied []string, e
 	}
 	if s.failed == nil || len(plan.Changes) > 0 {
 		for _, err := range plan.Skipped {
-			s.Log.Warn("a topic keeps partitions or replicas that differ from its declaration, or a view is left out", "error", err)
+			s.Log.Warn("a topic keeps partitions or replicas that differ from its declaration, or a view or a user is left out", "error", err)
 		}
 	}
 	if s.failed = plan.failed; len(s.failed) == 0 {

@@ -19,6 +19,8 @@ type Cluster struct {
 	Client *ops.Client
 	// Registry returns the cluster's schema registry. It is called only for the section schemas.
 	Registry func() (*schemas.Registry, error)
+	// Environ has the variables of password_env, as NAME=VALUE.
+	Environ []string
 	// Timeout bounds each step, because the number of steps depends on the file.
 	Timeout time.Duration
 	// Unattended is set at a broker's start, when the file may be older than an operator's changes. Compare then rejects

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/limits"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/config"
@@ -186,7 +187,8 @@ func planCreate(ctx context.Context, c *ops.Client, spec Spec) (cr creation, err
 	if err := cr.conflict(); err != nil {
 		return cr, ops.Errorf(ops.Conflict, "cannot create queue %s: %w", cr.name, err)
 	}
-	return cr, cr.validate(ctx, c)
+	err = limits.Together(ctx, c, func(ctx context.Context) error { return cr.validate(ctx, c) })
+	return cr, err
 }
 
 // planKeeping sets the topic's retention.acked.delay.ms. Below feature level 8, a queue has none unless the user insists.

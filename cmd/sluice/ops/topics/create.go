@@ -14,8 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/prefixes"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/limit"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -123,6 +125,9 @@ func create(ctx context.Context, c *ops.Client, specs []Spec, dryRun bool) (kadm
 		}
 		req.Topics = append(req.Topics, t)
 		names = append(names, spec.Name)
+		if dryRun && prefixes.Note(ctx, limit.Planned(spec)) {
+			calls.InTrial.Ask(&req.UnknownTags)
+		}
 	}
 	calls.NameAuthors(ctx, &req.UnknownTags, names...)
 	resp, err := req.RequestWith(ctx, c)

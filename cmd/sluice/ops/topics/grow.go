@@ -8,11 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/prefixes"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
+	"github.com/sluicelog/sluice/controller/limit"
 )
 
 // ErrStrandsKeys is in the chain of the error with which SetPartitions rejects a compacted topic that has records.
@@ -67,9 +70,11 @@ func checkKeysMayMove(ctx context.Context, c *ops.Client, name string) error {
 }
 
 func grow(ctx context.Context, c *ops.Client, name string, total int, dryRun bool) error {
-	update := (*kadm.Client).UpdatePartitions
-	if dryRun {
-		update = (*kadm.Client).ValidateUpdatePartitions
+	req := kmsg.NewPtrCreatePartitionsRequest()
+	req.ValidateOnly = dryRun
+	req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: int32(total)}}
+	if dryRun && prefixes.Note(ctx, limit.Planned{Name: name, Partitions: int32(total)}) {
+		calls.InTrial.Ask(&req.UnknownTags)
 	}
 
 	sent := false
@@ -79,8 +84,14 @@ func grow(ctx context.Context, c *ops.Client, name string, total int, dryRun boo
 			return err
 		}
 		sent = true
-		got, err := update(c.Admin, ctx, total, name)
-		return cmp.Or(err, ops.Explain("add partitions to "+name, got[name].Err, got[name].ErrMessage))
+		resp, err := req.RequestWith(ctx, c)
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			err = ops.Explain("add partitions to "+name, kerr.ErrorForCode(t.ErrorCode), *cmp.Or(t.ErrorMessage, new("")))
+		}
+		return err
 	})
 	if err == nil && !dryRun {
 		awaitLeaders(ctx, c, []string{name}, func(t kmsg.MetadataResponseTopic) bool { return len(t.Partitions) >= total && hasLeaders(t) })

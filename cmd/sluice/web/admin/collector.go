@@ -75,6 +75,7 @@ type collector struct {
 	sampler       sampler
 	amplification amplification
 	peerRacks     peerRacks
+	prefixTraffic prefixTraffic
 }
 
 // groupsWithin bounds the wait for the group coordinator's copy: a scrape must not hang on it.
@@ -108,6 +109,7 @@ func (c *collector) collect(s *sink) {
 	c.collectDeletions(s)
 	c.collectNetwork(s)
 	c.collectTopics(s)
+	c.collectLimits(s)
 	c.collectPeers(s)
 	c.collectRacks(s)
 	c.collectRequests(s)

@@ -36,6 +36,7 @@ var (
 	byGroupTopic = []string{"consumergroup", "topic"}
 	byGroupPart  = []string{"consumergroup", "topic", "partition"}
 	byNode       = []string{"node"}
+	byPrefix     = []string{"prefix"}
 )
 
 // Families lists every metric of the broker; those of the process and the Go runtime come beside
@@ -117,6 +118,13 @@ var brokerFamilies = []Family{
 	{"kafka_server_brokertopicmetrics_replicationbytesout_total", Counter, "Bytes sent to other brokers.", nil},
 	{"kafka_network_requestmetrics_requests_total", Counter, "Requests completed.", byRequest},
 	{"kafka_network_requestmetrics_totaltimems", Summary, "Milliseconds from a request's arrival to its response, including long-poll waits.", byRequest},
+	{"sluice_prefix_topics", Gauge, "Topics under a prefix that has a limit. Only the active controller reports it.", byPrefix},
+	{"sluice_prefix_partitions", Gauge, "Their partitions.", byPrefix},
+	{"sluice_prefix_max_partitions", Gauge, "The limit of their partitions.", byPrefix},
+	{"sluice_prefix_disk_bytes", Gauge, "Bytes of this broker's replicas under the prefix.", byPrefix},
+	{"sluice_prefix_bucket_bytes", Gauge, "Bytes in object storage of the prefix's partitions whose first replica this broker has.", byPrefix},
+	{"sluice_prefix_bytes_in_total", Counter, "Bytes of record batches written under the prefix.", byPrefix},
+	{"sluice_prefix_bytes_out_total", Counter, "Bytes of record batches sent to consumers under the prefix.", byPrefix},
 	{"kafka_log_log_size", Gauge, "Bytes of the partition's segments.", byPartition},
 	{"kafka_log_logmanager_offlinelogdirectorycount", Gauge, "1 when the data directory accepts no writes.", nil},
 	{"kafka_coordinator_group_groupmetadatamanager_numgroups", Gauge, "Groups.", nil},

@@ -61,6 +61,7 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/security/explain":          explainAccess,
 		"/security/authors":          authorList,
 		"/security/quotas":           quotaList,
+		"/security/limits":           limitList,
 		"/docs":                      manualIndex,
 		"/docs/{page...}":            manualPage,
 	} {
@@ -121,6 +122,7 @@ func dialogs(records, transactions func(handler) handler) map[string]handler {
 		"/security/acls/delete":               serveDialog(deleteACL),
 		"/security/take-over":                 serveDialog(takeOver),
 		"/security/quotas/edit":               serveDialog(setQuota),
+		"/security/limits/edit":               serveDialog(setLimit),
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 func securityPage(r *request, actions ...link) *page {
 	return &page{Title: "Security", Actions: r.changes(actions...), Tabs: r.tabs(
 		to("Users", "/security"), toBlockedUsers, to("ACLs", "/security/acls"), to("Check access", "/security/explain"),
-		to("Authors", "/security/authors"), to("Quotas", "/security/quotas"),
+		to("Authors", "/security/authors"), to("Quotas", "/security/quotas"), to("Limits", "/security/limits"),
 	)}
 }
 

@@ -23,6 +23,7 @@ var (
 // parseBootstrap parses a list of credentials in the syntax of kafka-storage.sh --add-scram.
 func parseBootstrap(text string) ([]meta.ScramCredential, error) {
 	var all []meta.ScramCredential
+	firsts := make(map[[2]string]int) // by user and password
 	for {
 		if text = strings.TrimLeft(text, ", \t\r\n"); text == "" {
 			return all, nil
@@ -45,6 +46,13 @@ func parseBootstrap(text string) ([]meta.ScramCredential, error) {
 		if err != nil {
 			return nil, fmt.Errorf("credential %d: %w", len(all)+1, err)
 		}
+
+		key := [2]string{credential.User, fields["password"]}
+		if first, seen := firsts[key]; seen && key[1] != "" && all[first].Mechanism != mechanism {
+			all[first].Origin = meta.ScramPaired
+			credential.Origin = meta.ScramPaired
+		}
+		firsts[key] = len(all)
 		all = append(all, credential)
 	}
 }

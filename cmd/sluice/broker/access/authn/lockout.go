@@ -19,6 +19,17 @@ func (s *Service) acceptsAny(credentials []meta.ScramCredential) bool {
 	return slices.ContainsFunc(credentials, func(c meta.ScramCredential) bool { return slices.Contains(s.scram, c.Mechanism) })
 }
 
+// AcceptsOnlyScram reports whether a SCRAM credential is the only way to log in.
+func (s *Service) AcceptsOnlyScram() bool {
+	s = s.current()
+	return s != nil && s.onlyScram()
+}
+
+// Accepts reports whether a listener has the mechanism of one of the credentials.
+func (s *Service) Accepts(credentials []meta.ScramCredential) bool {
+	return s.current().acceptsAny(credentials)
+}
+
 func (s *Service) scramNames() string {
 	var names []string
 	for _, mechanism := range s.scram {

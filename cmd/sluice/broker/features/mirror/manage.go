@@ -160,6 +160,9 @@ func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors
 }
 
 func (s *Service) create(ctx context.Context, actor audit.Actor, req *mirrors.Request) (none mirrors.Status, err error) {
+	if err := s.previewLimits(ctx, actor, req); err != nil {
+		return none, err
+	}
 	m, err := s.configure(ctx, actor, req, newMirror(req.Name))
 	if err != nil {
 		return none, err

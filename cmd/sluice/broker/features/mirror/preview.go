@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
@@ -30,7 +31,7 @@ func (s *Service) preview(ctx context.Context, actor audit.Actor, req *mirrors.R
 	for _, t := range topicsOf(img, m.Name) {
 		status.Planned[t.Name] = len(t.Partitions)
 	}
-	return status, ctx.Err()
+	return status, cmp.Or(ctx.Err(), s.checkLimits(img, m.Name))
 }
 
 // submitToDraft executes a command as the active controller would.

@@ -82,7 +82,7 @@ func (r *reading) checkValues(s *config.Static) {
 	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
 		if s.Get(key) != "" {
 			r.explain(key)
-			r.rejectf("%s cannot be enforced, because Java classes cannot be loaded: restrict these requests with ACLs, and remove the setting",
+			r.rejectf("%s cannot be enforced, because Java classes cannot be loaded: remove the setting, and declare its rules as limits (sluice docs security/teams)",
 				r.asWritten(key))
 		}
 	}

@@ -1,0 +1,40 @@
+package mirror
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
+	"github.com/sluicelog/sluice/controller/limit"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+)
+
+// previewLimits lets a limit reject a new mirror as a whole. No limit stops a running one, because a standby would then lack topics.
+func (s *Service) previewLimits(ctx context.Context, actor audit.Actor, req *mirrors.Request) error {
+	if s.image.Load().Limits().Len() == 0 {
+		return nil
+	}
+	_, err := s.preview(ctx, actor, req)
+	return err
+}
+
+// checkLimits judges the topics that a preview has given to a mirror.
+func (s *Service) checkLimits(preview *meta.Image, mirror string) error {
+	var planned []limit.Planned
+	for _, t := range topicsOf(preview, mirror) {
+		p := limit.Planned{Name: t.Name, Partitions: int32(len(t.Partitions)), Config: t.Config}
+		if !t.IsView() && !t.Provisional() {
+			p.Replicas = int16(len(t.Partitions[0].Target()))
+		}
+		planned = append(planned, p)
+	}
+
+	rejected := s.image.Load().TryLimits(meta.Env{Static: s.o.Config.Static(), Node: s.o.Controller.NodeID()}, planned).Rejected
+	if len(rejected) == 0 {
+		return nil
+	}
+	first := rejected[slices.Min(slices.Collect(maps.Keys(rejected)))]
+	return rejectf("%s Limits reject %d of the mirror's topics; change them, or narrow the topic pattern", textOf(first), len(rejected))
+}
