@@ -27,13 +27,14 @@ func TestDeploymentGuide(t *testing.T) {
 	}
 }
 
-// TestSecurityGuide also gives the cluster a bucket and racks, and runs docs/operate/checklist.md before the last block stops it.
+// TestSecurityGuide also gives the cluster a bucket and racks, and runs the guide for teams and the checklist before the last block stops it.
 func TestSecurityGuide(t *testing.T) {
 	t.Setenv("KAFKA_SLUICE_REMOTE_URL", "file://"+t.TempDir())
 	t.Setenv("KAFKA_SLUICE_REMOTE_UPLOAD_INTERVAL_MS", "1000")
 	dir, blocks := clusterGuide(t, "security/setup.md", 6)
 	for i, b := range blocks {
 		if i == len(blocks)-1 {
+			runTeamsGuide(t, dir)
 			runChecklist(t, dir)
 		}
 		b.script = strings.Replace(b.script, "node.id=$1\n", "node.id=$1\nbroker.rack=zone-$(echo $1 | tr 123 abc)\n", 1)

@@ -69,7 +69,9 @@ public class Applications {
   }
 
   static AutoCloseable totals(Properties p) throws Exception {
-    p.put("application.id", "totals");
+    // A team's application has its prefix.
+    String input = (String) p.getOrDefault("input", "payments"), output = (String) p.getOrDefault("output", "totals");
+    p.putIfAbsent("application.id", "totals");
     p.put("processing.guarantee", "exactly_once_v2");
     p.put("default.key.serde", Serdes.StringSerde.class);
     p.put("default.value.serde", Serdes.StringSerde.class);
@@ -79,13 +81,13 @@ public class Applications {
     p.put("repartition.purge.interval.ms", "500");
 
     StreamsBuilder b = new StreamsBuilder();
-    b.<String, String>stream("payments")
+    b.<String, String>stream(input)
         .groupBy((key, value) -> key) // adds a repartition topic
         .count(Materialized.as(Stores.inMemoryKeyValueStore("counts")))
         .toStream()
         .mapValues(n -> n.toString())
-        .peek((key, value) -> System.out.println("done totals"))
-        .to("totals");
+        .peek((key, value) -> System.out.println("done " + output))
+        .to(output);
     KafkaStreams streams = new KafkaStreams(b.build(), p);
     streams.setUncaughtExceptionHandler(e -> {
       fail("totals", e);
