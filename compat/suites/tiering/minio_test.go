@@ -36,7 +36,7 @@ func TestBucketSettingsOnBinary(t *testing.T) {
 	server.SetQuota(1)
 	cleared := r.Problem("remote_unusable")
 	r.Expect(0, "ownership: full", "remote status")
-	r.Expect(1, "(?s)QuotaExceeded.*raise the bucket's quota.*remove no objects by hand", "cluster health")
+	r.Expect(1, "(?s)QuotaExceeded.*raise the quota.*remove no objects by hand", "cluster health")
 	r.Expect(4, "the bucket is full", "remote prune --topic-id=BwAAAAAAAAAAAAAAAAAAAA --yes")
 	server.SetQuota(0)
 	cleared()

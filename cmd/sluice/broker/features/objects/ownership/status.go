@@ -44,7 +44,7 @@ func unreachable(cause string) Status {
 }
 
 // FullRemedy is all that helps: a deletion without the lease could destroy the objects of a restored cluster.
-const FullRemedy = "raise the bucket's quota or add space first, because deleting topics or records needs writes too; remove no objects by hand"
+const FullRemedy = "raise the quota or add space first, because deleting topics or records needs writes too; remove no objects by hand"
 
 func isFull(err error) bool {
 	return errors.Is(err, bucket.ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
