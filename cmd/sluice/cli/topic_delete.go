@@ -72,7 +72,7 @@ func (e *env) topicDelete(c *client, names []string, losses []topics.Loss) error
 	return errors.Join(errs...)
 }
 
-// topicLosses describes what is deleted with each topic: "orders: 12 partitions, 3 records, 1 active group (billing)".
+// topicLosses describes what is deleted with each topic: "orders: 12 partitions, up to 3 records, 1 active group (billing)".
 func topicLosses(losses []topics.Loss) []string {
 	var out []string
 	for _, l := range losses {

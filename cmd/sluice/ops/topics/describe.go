@@ -191,7 +191,7 @@ func (d *Detail) Contents() string {
 	case d.Records == nil:
 		return "an unknown number of records"
 	}
-	return wording.Count(*d.Records, "record")
+	return wording.UpTo(*d.Records, "record")
 }
 
 type logState struct {

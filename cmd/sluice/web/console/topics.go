@@ -50,7 +50,7 @@ func topicList(r *request) (*page, error) {
 			rate, d.Policy = nil, ""
 		}
 		t.add(name, text(cmp.Or(d.Policy, absent)), long(cmp.Or(retention(&d), absent)), number(count(d.Partitions)), number(count(d.Replicas)),
-			number(optional(d.Records, count)), number(optional(d.SizeBytes, size)), trend(latest(rate, recordRate), rate))
+			number(optional(d.Records, upTo)), number(optional(d.SizeBytes, size)), trend(latest(rate, recordRate), rate))
 	}
 	p.warnIfPartial(report)
 	return p.add(t), nil
@@ -156,7 +156,7 @@ func topicPage(r *request) (*page, *topics.Detail, error) {
 	)}
 	p.Subtitle = plural(d.Partitions, "partition") + " · " + plural(d.Replicas, "replica")
 	if d.Records != nil {
-		p.Subtitle += " · " + plural(*d.Records, "record")
+		p.Subtitle += " · " + upToPlural(*d.Records, "record")
 	}
 	if d.SizeBytes != nil {
 		p.Subtitle += " · " + size(*d.SizeBytes)
