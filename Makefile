@@ -118,7 +118,7 @@ E2E_TEST = $(WITH_STORES) SLUICE_NGINX=$(SLUICE_NGINX) SLUICE_BIN=$(abspath $(BI
 e2e: build $(AZURITE)/installed ## features end to end, on clusters of the built binary (needs Chromium, curl, npm, nginx, SeaweedFS and MinIO)
 	@$(E2E_TEST) -run OnBinary $(CLUSTER); status=$$?; $(E2E_TEST) -skip 'InBubble|FromApacheKafka' $(E2E) && exit $$status
 
-console-kafka: build ## a mirror from Apache Kafka with TLS and SASL, created in the console (needs Chromium, a JDK and Maven)
+console-kafka: build ## the console with Apache Kafka: a mirror with TLS and SASL, and Java members (needs Chromium, a JDK and Maven)
 	$(KAFKA) install
 	@$(E2E_TEST) -run FromApacheKafka ./compat/suites/console
 
