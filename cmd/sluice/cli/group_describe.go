@@ -85,7 +85,8 @@ func (e *env) blockerText(w io.Writer, rows []groups.Lag) {
 	}
 }
 
-func (e *env) progressText(w io.Writer, group string, p *groups.Progress) {
+func (e *env) progressText(w io.Writer, g *groups.Detail) {
+	p := g.Progress
 	if p == nil {
 		return
 	}
@@ -102,7 +103,7 @@ func (e *env) progressText(w io.Writer, group string, p *groups.Progress) {
 	for _, m := range p.Silent {
 		writeTo(w, "silent: %s\n", groups.Silence(m))
 	}
-	if remove := groups.RemoveSilent(group); len(p.Silent) > 0 && !strings.Contains(p.Text, remove) {
+	if remove := g.RemoveSilent(); len(p.Silent) > 0 && !strings.Contains(p.Text, remove) {
 		writeTo(w, "  to do: to end the wait, run %s\n", remove)
 	}
 	if p.Kind != "" {
@@ -161,7 +162,7 @@ func (e *env) groupPageText(w io.Writer, wide bool, pages []groups.Detail) {
 				fmt.Fprintln(w)
 			}
 		}
-		e.progressText(w, p.Name, p.Progress)
+		e.progressText(w, &p)
 		for _, problem := range p.Problems {
 			writeTo(w, "problem: %s\n  to do: %s\n", problem.Text, problem.Remedy)
 		}

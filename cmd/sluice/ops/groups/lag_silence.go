@@ -10,9 +10,9 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 )
 
-// RemoveSilent returns the command that removes the silent members of a group.
-func RemoveSilent(group string) string {
-	return "sluice group remove-members " + inCommand(group) + " --silent"
+// RemoveSilent returns the command that removes the group's silent members.
+func (g *Detail) RemoveSilent() string {
+	return "sluice group remove-members " + inCommand(g.Name) + " --silent"
 }
 
 func deadlinesOf(report *activity.Report, group string) activity.Deadlines {
@@ -50,10 +50,10 @@ func silenceCause(g *Detail, silent []activity.SilentMember) Cause {
 	}
 
 	if last.Unused {
-		return Cause{"rebalancing", "Client " + Silence(last) + ". " + wait + ". To end the wait, run " + RemoveSilent(g.Name) + "."}
+		return Cause{"rebalancing", "Client " + Silence(last) + ". " + wait + ". To end the wait, run " + g.RemoveSilent() + "."}
 	}
 	return Cause{"stopped", "Member " + Silence(last) + ". " + wait + ". Look for a crash, a long pause or a network fault. " +
-		"To end the wait, run " + RemoveSilent(g.Name) + "."}
+		"To end the wait, run " + g.RemoveSilent() + "."}
 }
 
 // waitsFor reports whether a silent member holds up a rebalance, or keeps work from the other members.

@@ -59,12 +59,6 @@ func Lookup(ctx context.Context, c *ops.Client, name string, share bool) (groupa
 	return g, nil
 }
 
-// SilentMembersError rejects a change of a group that has members, some of which have stopped their heartbeats.
-type SilentMembersError struct{ error }
-
-// Unwrap returns the error with its kind.
-func (e SilentMembersError) Unwrap() error { return e.error }
-
 // RequireEmpty rejects a group with members, which would overwrite a change of its offsets.
 func RequireEmpty(ctx context.Context, c *ops.Client, g groupadmin.Group, verb string) error {
 	if len(g.Members) == 0 {
@@ -96,7 +90,7 @@ func RequireEmpty(ctx context.Context, c *ops.Client, g groupadmin.Group, verb s
 	err := ops.Codef(ops.Conflict, kerr.NonEmptyGroup, "%s group %q: it has %s; %s%s", verb, g.Name,
 		strings.Join(members, " and "), strings.Join(steps, ", and "), c.Style.Advice(ops.GroupHasMembers, g.Name))
 	if len(silent) > 0 {
-		return SilentMembersError{err}
+		return refusal{err, ErrSilentMembers}
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -13,11 +14,23 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 )
 
-// QueueError rejects the deletion of the positions that tell a queue's finished jobs from its unfinished ones.
-type QueueError struct{ error }
+// The refusals for which a front end can offer a remedy.
+var (
+	// ErrSilentMembers marks a group with members that have stopped their heartbeats.
+	ErrSilentMembers = errors.New("the group has silent members")
+	// ErrQueue marks the deletion of the positions that tell a queue's finished jobs from its unfinished ones.
+	ErrQueue = errors.New("the group belongs to a queue")
+)
 
-// Unwrap returns the error with its kind.
-func (e QueueError) Unwrap() error { return e.error }
+// refusal adds one of those marks to an error, and keeps its text and kind.
+type refusal struct {
+	error
+	mark error
+}
+
+func (r refusal) Unwrap() error { return r.error }
+
+func (r refusal) Is(target error) bool { return target == r.mark }
 
 // IsQueue reports whether the group is a share group for which the topic of the same name keeps its records.
 func (g *Detail) IsQueue() bool { return g.Type == string(groupadmin.Share) && g.listedBy[g.Name] }
@@ -41,8 +54,8 @@ func protectPositions(ctx context.Context, c *ops.Client, verb string, g groupad
 	case len(jobs) == 0 || c.MirrorOf(ctx, g.Name) != "":
 		return nil
 	}
-	return QueueError{ops.Errorf(ops.Conflict, "cannot %s group %q: queue %[2]s has %s; delete or replay the queue instead%s",
-		verb, g.Name, strings.Join(jobs, ", and "), c.Style.Advice(ops.GroupOfQueue, g.Name))}
+	return refusal{ops.Errorf(ops.Conflict, "cannot %s group %q: queue %[2]s has %s; delete or replay the queue instead%s",
+		verb, g.Name, strings.Join(jobs, ", and "), c.Style.Advice(ops.GroupOfQueue, g.Name)), ErrQueue}
 }
 
 // jobsOfQueue describes the jobs that a queue holds. It returns nothing for any other share group.

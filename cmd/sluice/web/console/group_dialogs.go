@@ -102,9 +102,9 @@ func seekGroup(r *request) (*dialog, error) {
 func (r *request) groupObstacle(err error) *change {
 	name := r.get("name")
 	switch {
-	case errors.As(err, new(groups.SilentMembersError)):
+	case errors.Is(err, groups.ErrSilentMembers):
 		return &change{obstacle: []block{buttons{removeSilentLink(name)}}}
-	case errors.As(err, new(groups.QueueError)):
+	case errors.Is(err, groups.ErrQueue):
 		return &change{obstacle: []block{buttons{replayLink(name), deleteQueueLink(name)}}}
 	}
 	return nil
