@@ -28,7 +28,7 @@ function attempt(step) {
 }
 
 const form = document.querySelector("main form.card:not(#confirmation)");
-if (form && new URL(form.action).pathname.endsWith("/login")) {
+if (document.querySelector("main.bare") && location.pathname.endsWith("/login")) {
   attempt(() => sessionStorage.removeItem(storageKey));
 } else if (form) {
   form.addEventListener("submit", () => attempt(() => save(form)));
