@@ -29,7 +29,7 @@ func TestTime(t *testing.T) {
 func TestNewName(t *testing.T) {
 	for name, valid := range map[string]bool{
 		"erin": true, "CN=Erin Doe,O=Shop": true, "größe": true, "": true,
-		"erin ": false, " erin": false, "erin\u00a0": false, "\ufefferin": false, "erin\u200b": false, "er\nin": false, " ": false,
+		"erin ": false, " erin": false, "erin\u00a0": false, "\ufefferin": false, "erin\u200b": false, "erin\n": false, " ": false,
 	} {
 		if err := NewName("user", name); (err == nil) != valid {
 			t.Errorf("%q: %v", name, err)

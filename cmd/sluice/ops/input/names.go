@@ -7,8 +7,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 )
 
-// NewName rejects a name that looks like another, because it has white space or an invisible character at either end,
-// or a control character anywhere. The kind is a noun such as "subject".
+// NewName rejects a name that looks like another, because it has white space or an invisible character at either end.
+// The kind is a noun such as "subject".
 //
 // Call it only for a name that an operation would create. An existing name must stay usable.
 func NewName(kind, name string) error {
@@ -18,8 +18,6 @@ func NewName(kind, name string) error {
 		return ops.Errorf(ops.Invalid, "invalid %s %.300q: the name has only white space", kind, name)
 	case visible != name:
 		return ops.Errorf(ops.Invalid, "invalid %s %.300q: the name begins or ends with white space; did you mean %.300q?", kind, name, visible)
-	case strings.ContainsFunc(name, unicode.IsControl):
-		return ops.Errorf(ops.Invalid, "invalid %s %.300q: the name has a control character", kind, name)
 	}
 	return nil
 }
