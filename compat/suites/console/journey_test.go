@@ -254,8 +254,7 @@ func (j journey) denial() {
 	j.press("Log out")
 	j.logIn("reader", "pw")
 	j.open("/topics/orders/produce")
-	j.press("Produce record")
-	j.sees("Access denied")
+	j.sees("Access denied", "the Write permission is missing")
 	j.inspect("denied")
 	j.admin.get("/topics/orders").want(200, "8 records")
 }
