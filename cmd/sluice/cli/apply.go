@@ -20,6 +20,8 @@ type applyOptions struct {
 	// listsUndeclared is true if prefix was given, which may be empty.
 	listsUndeclared bool
 	prefix          string
+	// refuseLosses, if set, returns the error that replaces the confirmation of settings that delete records.
+	refuseLosses func(losses []string) error
 }
 
 func (e *env) applyCommand() *cobra.Command {
@@ -125,6 +127,8 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, o applyOpt
 			e.say("would delete %s", lost)
 		}
 		e.say("would apply %s", changes)
+	case len(plan.Losses) > 0 && o.refuseLosses != nil:
+		return o.refuseLosses(plan.Losses)
 	default:
 		if len(plan.Losses) > 0 {
 			if _, err := e.confirm("delete", plan.Losses, o.yes, false); err != nil {

@@ -21,7 +21,7 @@ import (
 // kubernetesCommand holds the steps that the Helm chart runs, because the image has no shell and no kubectl.
 func (e *env) kubernetesCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "kubernetes", Short: "Steps of the Helm chart", Hidden: true, Args: cobra.ArbitraryArgs, RunE: e.noun}
-	cmd.AddCommand(e.rackCommand(), e.checkScaleCommand(), e.checkConfigCommand(), e.rollCommand())
+	cmd.AddCommand(e.rackCommand(), e.checkScaleCommand(), e.checkConfigCommand(), e.rollCommand(), e.applyValuesCommand())
 	return cmd
 }
 

@@ -27,6 +27,26 @@ controllers:
 # Broker settings, such as "num.partitions: 6". They are stored in a ConfigMap; passwords, keys and JAAS entries go to a Secret.
 config: {}
 
+# These lists have the entries of "sluice apply --help". The Job NAME-apply applies them after each installation and upgrade,
+# and restarts no broker. Its errors give entry N of a list as line N. Among several values files, Helm keeps only the last list.
+# Removing an entry deletes nothing, and a setting that would delete records fails the upgrade.
+# A rollback applies nothing, and neither does an upgrade with stoppedNodes. Put numbers of 2^53 and above in quotes.
+#   topics: [{name: shop.orders, partitions: 6, config: {retention.ms: 604800000}}]
+topics: []
+queues: []
+views: []
+# They need sasl.enabled. A user's password is the key passwordKey, by default "password", of a Secret in this namespace.
+# A changed Secret takes effect at the next upgrade. An upgrade also creates a deleted user again, unless you remove its entry.
+#   users: [{name: shop, existingSecret: shop-login}]
+users: []
+# They need sasl.enabled, or an authorizer in config. Without SASL, super.users must name the subject of the brokers' certificate.
+acls: []
+quotas: []
+# They need feature level 14, so finalize an upgrade from 0.13 before you add them.
+limits: []
+# They need registry.enabled. Each has a type, and its text in "schema", as with --set-file 'schemas[0].schema=order.avsc'.
+schemas: []
+
 storage:
   size: 20Gi
   # Defaults to the cluster's default storage class.
@@ -218,10 +238,12 @@ containerSecurityContext:
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
 
-# The Jobs that check an upgrade and restart the pods.
+# The Jobs that check an upgrade, restart the pods, and apply topics and the other lists.
 hooks:
   # Whether an upgrade fails early if a broker would not start with the new configuration. That needs an image of 0.12 or later.
   checkConfig: true
+  # Permits schemas with SASL but without TLS, as in a service mesh. The registry then gets the password of sasl.user unencrypted.
+  allowPlaintextLogin: false
   podAnnotations: {}
   resources:
     requests: {cpu: 50m, memory: 128Mi}

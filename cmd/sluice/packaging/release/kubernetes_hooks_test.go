@@ -100,11 +100,8 @@ func removeBrokerLate(k *kubelet) {
 	first.await("sluice", "cluster", "remove", "3")
 
 	for _, rule := range []string{dropAll, rejectClient} {
-		previous, helm := k.latest[checkJob], k.upgrade("sluice")
-		k.until("the check ends", func() bool {
-			p := k.latest[checkJob]
-			return p != previous && p.process != nil && p.process.exited()
-		})
+		helm := k.upgrade("sluice")
+		k.untilEnded(checkJob, helm)
 		k.finish(k.admitLate(rule, helm, rollJob), true)
 	}
 

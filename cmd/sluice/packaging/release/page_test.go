@@ -12,12 +12,12 @@ import (
 
 // page is a page of the manual, from which a test takes its commands.
 type page struct {
-	t    *testing.T
+	t    testing.TB
 	name string
 	text string
 }
 
-func readPage(t *testing.T, name string) page {
+func readPage(t testing.TB, name string) page {
 	text := read(t, filepath.Join(checkout.root, "docs", name))
 	return page{t: t, name: name, text: strings.ReplaceAll(text, "_linux_amd64", "_linux_"+hostPlatform.arch)}
 }

@@ -95,6 +95,11 @@ matchExpressions:
 {{ if and (or .Values.sasl.enabled (eq .Values.tls.clientAuth "required")) (not (include "sluice.keepsOpen" .)) }}true{{ end }}
 {{- end }}
 
+{{/* Not empty if the nodes have an authorizer.class.name, even an empty one. */}}
+{{- define "sluice.authorizer" -}}
+{{ if or .Values.sasl.enabled (hasKey (.Values.config | default dict) "authorizer.class.name") (contains "AUTHORIZER_CLASS_NAME" (toJson .Values.extraEnv)) }}true{{ end }}
+{{- end }}
+
 {{/* The fields that all containers share. */}}
 {{- define "sluice.container" -}}
 {{- with .Values.image -}}
@@ -202,6 +207,10 @@ metadata:
   {{- include "sluice.metadata" . | nindent 2 }}
   annotations:
     helm.sh/hook: {{ $events }}
+    {{- if eq $job "apply" }}
+    # It follows the Job that restarts the pods.
+    helm.sh/hook-weight: "1"
+    {{- end }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:

@@ -136,6 +136,16 @@ sluice.http.metrics: authorized
 {{- toJson $found }}
 {{- end }}
 
+{{/* Helm reads an unquoted number as a float64, which rounds whole numbers from 2^53 on. This takes a value's name and the value. */}}
+{{- define "sluice.checkNumbers" -}}
+{{- $value := index . 1 }}
+{{- if or (kindIs "map" $value) (kindIs "slice" $value) }}
+{{- range $key, $inner := $value }}{{ include "sluice.checkNumbers" (list (printf "%s[%v]" (first $) $key) $inner) }}{{ end }}
+{{- else if and (kindIs "float64" $value) (ge (maxf $value (subf 0 $value)) 9007199254740992.0) }}
+{{- fail (printf "put the value of %s in quotes: Helm rounds such a large number" (first .)) }}
+{{- end }}
+{{- end }}
+
 {{/* Takes the root context and the role: broker or controller. */}}
 {{- define "sluice.properties" -}}
 {{- $role := last . }}
@@ -150,10 +160,7 @@ sluice.http.metrics: authorized
 {{- if and (has $key (list "sluice.remote.access.key.id" "sluice.remote.secret.access.key")) (not (hasPrefix "${" (toString $value))) }}
 {{- fail (printf "remove %s from config, which is stored in a ConfigMap: use objectStorage.existingSecret" $key) }}
 {{- end }}
-{{- /* Helm reads an unquoted number as a float64, which rounds whole numbers from 2^53 on. */}}
-{{- if and (kindIs "float64" $value) (ge (maxf $value (subf 0 $value)) 9007199254740992.0) }}
-{{- fail (printf "put the value of %s in config in quotes: Helm rounds such a large number" $key) }}
-{{- end }}
+{{- include "sluice.checkNumbers" (list (print $key " in config") $value) }}
 {{- $_ := set $settings $key $value }}
 {{- end }}
 {{- if and (include "sluice.keepsOpen" .) (get $settings "authorizer.class.name") }}

@@ -46,26 +46,35 @@ subjects:
           {{- else }}
           args: [kubernetes, check-scale, {{ quote .Release.Name }}, {{ $name }}, {{ $controllers }},
             --to={{ .Values.replicas }}, --controllers={{ .Values.controllers.replicas }}
-          {{- end }}, --timeout=1m
-            {{- range include "sluice.client" . | splitList "\n" }}, -X{{ . }}{{ end }}]
+          {{- end }}, {{ include "sluice.hookFlags" . }}]
           env:
             - name: SLUICE_REVISION
               value: {{ include "sluice.revision" (list . (eq $job "check-rollback")) | quote }}
-            {{- $seeds := list }}
-            {{- range until (min 3 .Values.replicas | int) }}
-            {{- /* A pod's own name exists before any upgrade, but a certificate may lack it. */}}
-            {{- $host := ternary (include "sluice.host" (list $ "broker" .)) (printf "%s-%d.%s" $name . (include "sluice.domain" $)) $.Values.tls.enabled }}
-            {{- $seeds = append $seeds (print $host ":" (include "sluice.clientPort" $)) }}
-            {{- end }}
-            - name: SLUICE_BOOTSTRAP_SERVER
-              value: {{ join "," $seeds }}
-            {{- include "sluice.clientEnv" . | replace "key: password" "key: password\n      optional: true" | nindent 12 }}
+            {{- include "sluice.hookEnv" . | nindent 12 }}
           {{- if .Values.tls.enabled }}
           volumeMounts: [{name: tls, mountPath: /etc/sluice/tls, readOnly: true}]
       # Argo CD also runs this hook before the first installation.
       volumes: [{name: tls, secret: {secretName: {{ quote .Values.tls.existingSecret }}, defaultMode: 0440, optional: true}}]
           {{- end }}
 {{- end }}
+{{- end }}
+
+{{- /* The flags and the variables with which a hook connects to the brokers. */}}
+{{- define "sluice.hookFlags" -}}
+--timeout=1m{{ range include "sluice.client" . | splitList "\n" }}, -X{{ . }}{{ end }}
+{{- end }}
+
+{{- define "sluice.hookEnv" -}}
+{{- $seeds := list }}
+{{- range until (min 3 .Values.replicas | int) }}
+{{- /* A pod's own name exists before any upgrade, but a certificate may lack it. */}}
+{{- $own := printf "%s-%d.%s" (include "sluice.name" $) . (include "sluice.domain" $) }}
+{{- $host := ternary (include "sluice.host" (list $ "broker" .)) $own $.Values.tls.enabled }}
+{{- $seeds = append $seeds (print $host ":" (include "sluice.clientPort" $)) }}
+{{- end -}}
+- name: SLUICE_BOOTSTRAP_SERVER
+  value: {{ join "," $seeds }}
+{{ include "sluice.clientEnv" . | replace "key: password" "key: password\n      optional: true" }}
 {{- end }}
 
 {{- /* What the hook compares with the running release. It takes the root context, and whether this is a rollback. */}}
@@ -76,7 +85,7 @@ subjects:
 {{- $current := dict "tls" .Values.tls.enabled "secret" $secret }}
 {{- $previous := dict "tls" (and .Values.tls.enabled (not .Values.peer.allowPlaintext)) "secret" (.Values.peer.previousSecret | default $secret) }}
 {{- $access := include "sluice.access" . | fromJson }}
-{{- $authorizer := or .Values.sasl.enabled (hasKey (.Values.config | default dict) "authorizer.class.name") (contains "AUTHORIZER_CLASS_NAME" (toJson .Values.extraEnv)) }}
+{{- $authorizer := include "sluice.authorizer" . }}
 {{- dict "rollback" $rollback "peers" (list $current $previous) "closes" $access.closes "choice" $access.choice "lacksAuthorizer" (not $authorizer) "ifNew" (include "sluice.ifNew" .) | toJson }}
 {{- end }}
 {{- end }}
