@@ -85,7 +85,18 @@ func excludes[T comparable](filter []T, value T) bool {
 }
 
 // CreateACLs returns the ACLs that it has created, also after an error.
-func CreateACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) ([]acl.Binding, error) {
+func CreateACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) (created []acl.Binding, err error) {
+	for _, some := range inSafeOrder(ctx, c, bindings) {
+		done, err := createACLs(ctx, c, some)
+		created = append(created, done...)
+		if err != nil {
+			return created, err
+		}
+	}
+	return created, nil
+}
+
+func createACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) ([]acl.Binding, error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, b := range bindings {
 		req.Creations = append(req.Creations, aclwire.Creation(b))
@@ -107,8 +118,19 @@ func CreateACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) ([]a
 	})
 }
 
-// DeleteACLs deletes exactly the given ACLs in one request, and returns how many existed.
+// DeleteACLs deletes exactly the given ACLs, and returns how many existed.
 func DeleteACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) (deleted int64, err error) {
+	for _, some := range slices.Backward(inSafeOrder(ctx, c, bindings)) {
+		n, err := deleteACLs(ctx, c, some)
+		deleted += n
+		if err != nil {
+			return deleted, err
+		}
+	}
+	return deleted, nil
+}
+
+func deleteACLs(ctx context.Context, c *ops.Client, bindings []acl.Binding) (deleted int64, err error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, b := range bindings {
 		exact := aclwire.Creation(b)
