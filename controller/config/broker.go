@@ -21,7 +21,9 @@ type Broker struct {
 	HTTPRecords   string   // local, all or none
 	// MetricsPartitions is up to how many led partitions each has metrics of its own.
 	MetricsPartitions int
-	Peer              Peer
+	// MetricsGroupOffsets is the same for the offsets of the groups that the broker coordinates.
+	MetricsGroupOffsets int
+	Peer                Peer
 
 	MemoryLimit         int64 // bytes; -1: detect
 	MaxRequestBytes     int
@@ -153,7 +155,8 @@ func newBroker(l *Layers) *Broker {
 		ClusterID: r.str("sluice.cluster.id"),
 		Rack:      r.str("broker.rack"),
 
-		MetricsPartitions: r.number("sluice.metrics.partitions"),
+		MetricsPartitions:   r.number("sluice.metrics.partitions"),
+		MetricsGroupOffsets: r.number("sluice.metrics.group.offsets"),
 
 		MemoryLimit:     r.long("sluice.memory.limit.bytes"),
 		MaxRequestBytes: r.number("socket.request.max.bytes"),

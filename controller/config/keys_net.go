@@ -241,6 +241,11 @@ var netKeys = []Key{
 			"the routes for authenticated callers too.",
 	},
 	{
+		Name: "sluice.metrics.group.offsets", Type: Int, Default: "20000", Valid: atLeast(0), Ours: true,
+		Doc: "The maximum number of offsets of a coordinator's groups for which it exports per-partition metrics. Above it, " +
+			"a group has its sums for each topic, and the series of the partition with the oldest unread record.",
+	},
+	{
 		Name: "sluice.metrics.partitions", Type: Int, Default: "2000", Valid: atLeast(0), Ours: true,
 		Doc: "The maximum number of led partitions for which a broker exports per-partition metrics. Above it, " +
 			"only broker and topic totals are exported.",

@@ -72,6 +72,7 @@ func (w workload) run(b *testing.B, size int) {
 	address := cluster.FreeAddress(b)
 	broker := cluster.Start(b, cluster.Options{ReadyWithin: site.Patience, Overrides: []string{
 		"sluice.http.listeners=" + address,
+		"sluice.metrics.group.offsets=10000000",
 		"sluice.metrics.partitions=100000", // both sizes export the same series per partition
 	}})
 	c := connect(b, []*cluster.Broker{broker})

@@ -46,6 +46,16 @@ func TestLimitsByPrefix(t *testing.T) {
 			t.Errorf("got %+v", row)
 		}
 
+		metrics := s.GetAll("/metrics")
+		for series, want := range map[string]int{
+			`topics{prefix="a."} 4`: 1, `partitions{prefix="a."} 12`: 1, `max_partitions{prefix="a."} 12`: 1,
+			`disk_bytes{`: 3, `bucket_bytes{prefix="a."} 0`: 3, `bytes_in_total{prefix="a."} 0`: 2, `bytes_out_total{`: 3,
+		} {
+			if got := strings.Count(metrics, "\nsluice_prefix_"+series); got != want {
+				t.Errorf("%d brokers report %s, want %d", got, series, want)
+			}
+		}
+
 		s.Brokers[0].Kill()
 		s.Await(`12/12 +at least`, "limit list")
 		s.Expect(5, "with 0 left", "topic create a.late")

@@ -197,6 +197,7 @@ var brokerFamilies = []Family{
 	{"sluice_transactions_prepared", Gauge, "Two-phase transactions coordinated by this broker that await completion and have no timeout.", nil},
 	{"sluice_transactions_prepared_oldest_seconds", Gauge, "Age of the oldest transaction awaiting its second phase, which blocks read_committed consumers; 0 if none.", nil},
 	{"sluice_metrics_lags_left_out", Gauge, "Committed offsets whose lag or time lag is missing from this scrape, because a leader was unavailable or the scrape reached a limit.", nil},
+	{"sluice_metrics_offsets_left_out", Gauge, "1 when the groups' per-partition series are omitted because they have more than sluice.metrics.group.offsets.", nil},
 	{"sluice_metrics_partitions_left_out", Gauge, "1 when per-partition series are omitted because this broker leads more than sluice.metrics.partitions.", nil},
 
 	// Of a broker with peers; node is the other one.

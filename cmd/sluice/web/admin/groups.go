@@ -21,12 +21,20 @@ func (c *collector) collectGroups(s *sink, groups []group.GroupStats) {
 	states, byType := make(map[string]int), make(map[[2]string]int)
 	scan := c.unread.begin()
 	elsewhere, leftOut := c.locate(scan, groups)
+
+	offsets := 0
+	for i := range groups {
+		offsets += len(groups[i].Offsets)
+	}
+	each := offsets <= c.Broker.Config.Broker().MetricsGroupOffsets
+	s.flag("sluice_metrics_offsets_left_out", !each)
+
 	for i, label := range groupLabels(groups) {
 		g := &groups[i]
 		states[g.State]++
 		byType[[2]string{g.Type, g.State}]++
 		s.set("kafka_consumergroup_members", float64(g.Members), label)
-		leftOut += c.collectGroup(s, scan, elsewhere, label, g.Offsets)
+		leftOut += c.collectGroup(s, scan, elsewhere, label, g.Offsets, each)
 		c.collectRedrive(s, scan, elsewhere, g)
 	}
 	c.unread.end(scan)
@@ -43,22 +51,26 @@ func (c *collector) collectGroups(s *sink, groups []group.GroupStats) {
 
 // collectGroup gives the offsets and lags of one group. Offsets of a partition of which nothing is known, as
 // its log is not usable or nobody leads it, have no lag. It returns the number of offsets with a missing series.
-func (c *collector) collectGroup(s *sink, scan *scan, elsewhere remote, label string, offsets []group.OffsetStats) (leftOut int) {
-	type sum struct {
-		offset, lag int64
-		committed   bool
-	}
-	sums := make(map[string]*sum)
+// Unless each is true, a topic has only its sums and its longest time lag, on which alerts rely.
+func (c *collector) collectGroup(s *sink, scan *scan, elsewhere remote, label string, offsets []group.OffsetStats, each bool) (leftOut int) {
+	sums := make(map[string]*topicLag)
 	nowMs := c.Broker.Clock.Now().UnixMilli()
 	for _, o := range offsets {
-		labels := []string{label, o.Topic, strconv.Itoa(int(o.Partition))}
 		if sums[o.Topic] == nil {
-			sums[o.Topic] = &sum{}
+			sums[o.Topic] = &topicLag{}
 		}
+		sum := sums[o.Topic]
+		set := func(name string, value float64) {
+			if each {
+				s.set(name, value, label, o.Topic, strconv.Itoa(int(o.Partition)))
+			}
+		}
+
 		at, ok := c.unreadAt(scan, elsewhere, &o)
 		if o.Committed != never {
-			s.set("kafka_consumergroup_current_offset", float64(o.Offset), labels...)
-			sums[o.Topic].offset, sums[o.Topic].committed = sums[o.Topic].offset+int64(o.Offset), true
+			set("kafka_consumergroup_current_offset", float64(o.Offset))
+			sum.offset += int64(o.Offset)
+			sum.committed = true
 		} else if ok = ok && at.Start != nil; ok {
 			if o.Offset = *at.Start; o.Offset >= at.End { // The lag counts from the log start, as in group describe.
 				continue
@@ -71,13 +83,14 @@ func (c *collector) collectGroup(s *sink, scan *scan, elsewhere remote, label st
 			continue
 		}
 		lag := max(int64(at.End-o.Offset), 0)
-		sums[o.Topic].lag += lag
-		s.set("kafka_consumergroup_lag", float64(lag), labels...)
+		sum.lag += lag
+		set("kafka_consumergroup_lag", float64(lag))
 		if age := 0.0; !at.Late {
 			if lag > 0 && at.Time >= 0 {
 				age = float64(max(nowMs-at.Time, 0)) / 1000
 			}
-			s.set("kafka_consumergroup_lag_seconds", age, labels...)
+			set("kafka_consumergroup_lag_seconds", age)
+			sum.noteAge(o.Partition, age)
 		}
 	}
 	for topic, sum := range sums {
@@ -85,8 +98,30 @@ func (c *collector) collectGroup(s *sink, scan *scan, elsewhere remote, label st
 			s.set("kafka_consumergroup_current_offset_sum", float64(sum.offset), label, topic)
 		}
 		s.set("kafka_consumergroup_lag_sum", float64(sum.lag), label, topic)
+		if !each && sum.aged {
+			s.set("kafka_consumergroup_lag_seconds", sum.age, label, topic, strconv.Itoa(int(sum.oldest)))
+		}
 	}
 	return leftOut
+}
+
+// topicLag adds up a group's partitions of one topic.
+type topicLag struct {
+	offset, lag int64
+	committed   bool
+
+	// age is the longest time lag, and oldest its partition. They are set if aged is true.
+	aged   bool
+	age    float64
+	oldest int32
+}
+
+func (t *topicLag) noteAge(partition int32, age float64) {
+	if !t.aged || age > t.age {
+		t.aged = true
+		t.age = age
+		t.oldest = partition
+	}
 }
 
 // isView reports whether a topic is a view, which never has a time lag.

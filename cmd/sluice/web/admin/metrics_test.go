@@ -303,6 +303,7 @@ func (s *scrape) checkNames() {
 			strings.HasPrefix(name, "sluice_remote_") || strings.Contains(name, "metrics_remote") || // compat/suites/tiering scrapes these
 			name == "sluice_acked_retention_unfinished_deleted_total" || // compat/suites/queues scrapes it
 			strings.HasPrefix(name, "sluice_replication_") || // compat/suites/zones scrapes these
+			strings.HasPrefix(name, "sluice_prefix_") || // compat/suites/security scrapes these
 			name == "sluice_cross_rack_bytes_total" || // package node scrapes it
 			name == "sluice_redrive_pending_dead_letters" || // likewise
 			strings.HasPrefix(name, "sluice_peer_") || strings.HasPrefix(name, "sluice_view_") // there are none
