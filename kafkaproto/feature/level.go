@@ -67,7 +67,8 @@ var summaries = [...]string{
 		"partition counts in committed offsets; write times in snapshots; the order of a new producer's first batches; " +
 		"the names of a Kerberos account in delegation tokens and the authors of jobs; markers of backfills and of dropped replicas",
 	Level14: "a former leader forwards batches with acks=0; a delay for the deletions that follow from a removed setting; " +
-		"coordinators ask leaders for the bounds and the retention of their logs; starts that a group has not been given",
+		"coordinators ask leaders for the bounds and the retention of their logs; starts that a group has not been given; " +
+		"the times of a topic's creation and of a group's members; limits by prefix; SCRAM credentials of one password that end together",
 }
 
 // Newest returns the highest level that this release supports.
