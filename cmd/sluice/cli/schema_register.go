@@ -94,7 +94,7 @@ func (e *env) schemaRegisterCommand(url *string) *cobra.Command {
 	o.register(cmd)
 	outputFlag(cmd, &form, "")
 	cmd.Flags().StringVar(&level, "compatibility", "", "first set the subject's `level`: NONE, or BACKWARD, FORWARD or FULL[_TRANSITIVE]")
-	cmd.Flags().BoolVar(&validate, "validate", false, "first set the subject's validateNewSchemas; --validate=false accepts invalid names and defaults")
+	cmd.Flags().BoolVar(&validate, "validate", false, "first set the subject's validateNewSchemas; false accepts invalid names and defaults")
 	return cmd
 }
 
