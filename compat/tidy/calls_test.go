@@ -106,3 +106,12 @@ func TestNoSilentlyDroppedString(t *testing.T) {
 		})
 	}
 }
+
+// TestNoListBrokers keeps out the call of kadm whose cost grows with the topics.
+func TestNoListBrokers(t *testing.T) {
+	for _, s := range sources(t) {
+		if !s.test && layer(s.folder) < layer("compat") && strings.Contains(string(s.text), ".ListBrokers(") {
+			t.Errorf("%s: ListBrokers asks for all topics: use ops.Client.Brokers", s.name)
+		}
+	}
+}

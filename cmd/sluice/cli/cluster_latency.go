@@ -47,7 +47,7 @@ The command fails if a listed broker does not report, after it has shown the oth
 }
 
 func (e *env) showLatency(ctx context.Context, c *ops.Client, form string) error {
-	listed, err := c.Admin.ListBrokers(ctx)
+	listed, err := c.Brokers(ctx)
 	if err != nil {
 		return err
 	}

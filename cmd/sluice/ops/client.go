@@ -84,6 +84,12 @@ func Optional(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, limit)
 }
 
+// Brokers returns the brokers that are up. It stands in for kadm's ListBrokers, which also copies the metadata of every topic.
+func (c *Client) Brokers(ctx context.Context) (kadm.BrokerDetails, error) {
+	cluster, err := c.Admin.BrokerMetadata(ctx)
+	return cluster.Brokers, err
+}
+
 // Topics returns the metadata of the named topics, or of all topics, sorted by name. A missing topic is an error.
 func (c *Client) Topics(ctx context.Context, names ...string) ([]kadm.TopicDetail, error) {
 	if slices.Contains(names, "") {

@@ -28,7 +28,7 @@ type Offsets struct {
 // Find returns the offsets that have been unused for some time, sorted by group. With an error, it returns those
 // of the brokers that responded.
 func Find(ctx context.Context, c *ops.Client, unused time.Duration) (all []Offsets, _ error) {
-	listed, err := c.Admin.ListBrokers(ctx)
+	listed, err := c.Brokers(ctx)
 	if err != nil {
 		return nil, ops.Explain("list the brokers", err, "")
 	}

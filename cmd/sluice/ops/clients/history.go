@@ -27,7 +27,7 @@ type History struct {
 // Read asks every broker. A broker that does not answer is in Coverage.Missing, and is no error. Without Describe on the
 // cluster, the error is of kind ops.Denied.
 func Read(ctx context.Context, c *ops.Client, q uses.Query) (History, error) {
-	listed, err := c.Admin.ListBrokers(ctx)
+	listed, err := c.Brokers(ctx)
 	if err != nil {
 		return History{}, err
 	}

@@ -13,7 +13,7 @@ import (
 // Decisions returns the brokers' recent decisions about clients, newest first, and a sentence for each broker that
 // reported none because of a fault or its release.
 func Decisions(ctx context.Context, c *ops.Client) (all []activity.Decision, missing []string, _ error) {
-	listed, err := c.Admin.ListBrokers(ctx)
+	listed, err := c.Brokers(ctx)
 	if err != nil {
 		return nil, nil, err
 	}

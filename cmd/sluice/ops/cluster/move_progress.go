@@ -71,7 +71,7 @@ func RunningMoves(ctx context.Context, c *ops.Client) []MoveProgress {
 	if resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(brief, c.Client); err != nil || len(resp.Topics) == 0 {
 		return nil
 	}
-	brokers, err := c.Admin.ListBrokers(brief)
+	brokers, err := c.Brokers(brief)
 	if err != nil {
 		return nil
 	}

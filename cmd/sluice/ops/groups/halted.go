@@ -12,7 +12,7 @@ import (
 // Halted returns the problems that keep a share group from finishing some partitions of a topic, if each of these has no
 // other work than records that wait for the operator. It returns nothing if any may still progress, or a broker fails.
 func Halted(ctx context.Context, c *ops.Client, group, topic string, partitions []int32) []Problem {
-	brokers, err := c.Admin.ListBrokers(ctx)
+	brokers, err := c.Brokers(ctx)
 	if err != nil {
 		return nil
 	}

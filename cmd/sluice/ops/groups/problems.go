@@ -47,7 +47,7 @@ func ProblemsOf(group string, all []Problem) []Problem {
 // returns those of the brokers that responded.
 func Stuck(ctx context.Context, c *ops.Client, brokers []int32) ([]Problem, error) {
 	if brokers == nil {
-		listed, err := c.Admin.ListBrokers(ctx)
+		listed, err := c.Brokers(ctx)
 		if err != nil {
 			return nil, err
 		}

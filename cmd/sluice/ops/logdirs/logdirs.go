@@ -48,7 +48,7 @@ func List(ctx context.Context, c *ops.Client, topics ...string) ([]Dir, error) {
 	all := kadm.DescribedAllLogDirs{}
 	err := c.Do(ctx, func(c *ops.Client) error {
 		// DescribeAllLogDirs would also wait for the brokers that hold a selected replica and are down.
-		brokers, err := c.Admin.ListBrokers(ctx)
+		brokers, err := c.Brokers(ctx)
 		found, failures := make([]kadm.DescribedLogDirs, len(brokers)), make([]error, len(brokers))
 		var requests sync.WaitGroup // A broker that hangs must not take the time of the others.
 		for i, b := range brokers {

@@ -174,7 +174,7 @@ type stacks map[string]*stack
 
 // describe asks all brokers in parallel. It fails only if none responds.
 func describe(ctx context.Context, c *ops.Client, topics []kadm.TopicDetail) (map[int32]stacks, error) {
-	brokers, err := c.Admin.ListBrokers(ctx)
+	brokers, err := c.Brokers(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ func planClosed(ctx context.Context, c *ops.Client, name string) (Loss, error) {
 }
 
 func checkClosed(ctx context.Context, c *ops.Client, topic string) error {
-	brokers, err := c.Admin.ListBrokers(ctx)
+	brokers, err := c.Brokers(ctx)
 	if err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func inspect(ctx context.Context, c *ops.Client, name string) (p parts, err erro
 // lettersName assumes the default prefix if the client may not read the broker's.
 func lettersName(ctx context.Context, c *ops.Client, name string) (string, error) {
 	all, err := ops.Get(ctx, c, func(c *ops.Client) ([]settings.Setting, error) {
-		brokers, err := c.Admin.ListBrokers(ctx)
+		brokers, err := c.Brokers(ctx)
 		if err != nil || len(brokers) == 0 {
 			return nil, err
 		}

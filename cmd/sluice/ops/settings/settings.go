@@ -160,7 +160,7 @@ func (r Resource) describeBroker(ctx context.Context, c *ops.Client) ([]Setting,
 
 // findBrokers returns the id if that broker exists, and all ids for -1.
 func findBrokers(ctx context.Context, c *ops.Client, id int32) ([]int32, error) {
-	brokers, err := c.Admin.ListBrokers(ctx)
+	brokers, err := c.Brokers(ctx)
 	switch ids := brokers.NodeIDs(); {
 	case err != nil:
 		return nil, err

@@ -35,7 +35,7 @@ func apiVersions(c *call) error {
 
 	to.Impatient = true
 	return c.Admin(to, func(ctx context.Context, cl *ops.Client) error {
-		brokers, err := cl.Admin.ListBrokers(ctx)
+		brokers, err := cl.Brokers(ctx)
 		if err != nil {
 			return err
 		}

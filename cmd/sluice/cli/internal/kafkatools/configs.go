@@ -182,7 +182,7 @@ func (e entity) expand(ctx context.Context, cl *ops.Client) (all []entity, err e
 		return all, err
 	}
 
-	brokers, err := cl.Admin.ListBrokers(ctx)
+	brokers, err := cl.Brokers(ctx)
 	for _, id := range brokers.NodeIDs() {
 		all = append(all, entity{kind: e.kind, name: strconv.Itoa(int(id))})
 	}
