@@ -132,14 +132,18 @@ func number(key, text string) float64 {
 	return n
 }
 
-// admits accepts a list, such as a cleanup.policy, if each of its items is allowed.
+// admits accepts a list, such as a cleanup.policy, if each of its items is allowed. An empty policy is one of its own.
 func (b bound) admits(key, value string) bool {
 	if b.allowed == nil {
 		n := number(key, value)
 		return b.low <= n && n <= b.high
 	}
 
-	items := strings.FieldsFunc(value, func(r rune) bool { return r == ',' })
+	if value == "" {
+		return key != "cleanup.policy"
+	}
+
+	items := strings.Split(value, ",")
 	return !slices.ContainsFunc(items, func(item string) bool { return !slices.Contains(b.allowed, item) })
 }
 

@@ -79,8 +79,11 @@ func (c *Checker) Admit(old *Topic, next Topic) error {
 		if old != nil && c.approaches(*old, b) {
 			continue
 		}
+		if next.Config[config.CleanupSuspendedKey] == "true" && isRetention(b.Key) {
+			return kafkaproto.Faultf(kerr.PolicyViolation, "A limit rejects this: with %s=true, %s.", config.CleanupSuspendedKey, b)
+		}
 		if _, own := next.Config[b.Key]; !own && b.Key != ReplicasKey {
-			return kafkaproto.Faultf(kerr.PolicyViolation, "A limit rejects this: %s. That value is a default, so set one.", b)
+			return kafkaproto.Faultf(kerr.PolicyViolation, "A limit rejects this: %s. The topic has no value of its own for that setting.", b)
 		}
 		return kafkaproto.Faultf(kerr.PolicyViolation, "A limit rejects this: %s.", b)
 	}

@@ -7,7 +7,11 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 )
 
-const endless = "-1"
+const (
+	endless = "-1"
+	// ClosedMaxBytes is the max.message.bytes with which the deletion of a queue closes its topic. Every limit allows it.
+	ClosedMaxBytes = "1"
+)
 
 // Topic is what limits judge of a topic.
 type Topic struct {
@@ -34,7 +38,7 @@ func (t Topic) value(defaults *config.Layers, key string) (value string, applies
 		return value
 	}
 	if !isRetention(key) {
-		return text(key), true
+		return text(key), key != "max.message.bytes" || text(key) != ClosedMaxBytes
 	}
 
 	total, isLocal := strings.CutPrefix(key, "local.")
@@ -46,11 +50,11 @@ func (t Topic) value(defaults *config.Layers, key string) (value string, applies
 	_, own := t.Config[key]
 	acked := text(config.RetentionPolicyKey) == "acked"
 	switch policy := text("cleanup.policy"); {
-	case acked && !own && !isLocal: // No default removes a record that is not acknowledged.
-		return endless, true
 	case !acked && policy == "compact":
 		return "", false
-	case !acked && policy == "":
+	case acked && !own && !isLocal: // No default removes a record that is not acknowledged.
+		return endless, true
+	case !acked && policy == "", !isLocal && text(config.CleanupSuspendedKey) == "true":
 		return endless, true
 	}
 	return text(key), true

@@ -49,6 +49,9 @@ func (e *execution) planned(p limit.Planned) limit.Topic {
 		next := t.judged()
 		next.Partitions = max(next.Partitions, int(p.Partitions))
 		next.Config = changed(t.Config, settings, nil)
+		if p.Replicas > 0 {
+			next.Replicas = int(p.Replicas)
+		}
 		return next
 	}
 

@@ -139,7 +139,8 @@ func (e *env) limitSetCommand() *cobra.Command {
   SETTING=LOW..HIGH  the range of a topic setting; either end may be missing
   SETTING=A,B        its allowed values
   SETTING=any        no bound, although a shorter prefix has one
-For replicas and settings, the longest prefix that names the key wins. The command lists the topics that break the limit.`,
+For replicas and settings, the longest prefix that names the key wins.
+The command lists the topics that break the limit.`,
 		Example: `  sluice limit set shop. max_partitions=200 retention.ms=1h..30d
   sluice limit set shop.streams retention.ms=any
   sluice limit set "" sluice.durability=strict --dry-run`,

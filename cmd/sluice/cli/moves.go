@@ -98,6 +98,9 @@ func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []mov
 		return there
 	})
 	if o.dryRun {
+		if err := reassign.CheckLimits(ctx, c.service(), moves); err != nil {
+			return err
+		}
 		e.warnOfRejections(ctx, c, moves)
 		if o.form == "" {
 			o.form = formTable

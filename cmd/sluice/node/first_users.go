@@ -55,6 +55,9 @@ func (n *Node) firstCredentials() ([]meta.ScramCredential, error) {
 
 	declared, err := n.declaredCredentials(all)
 	switch {
+	case err == nil && len(declared) > 0 && n.wouldLockOut(slices.Concat(all, declared)):
+		n.o.Logger.Warn("the users of " + manifest.FileKey + " are not created, because none of the first users is a super user; " +
+			"declare one, or set sluice.bootstrap.scram")
 	case err == nil:
 		all = append(all, declared...)
 	case n.hasUserTopic():
@@ -69,6 +72,13 @@ func (n *Node) firstCredentials() ([]meta.ScramCredential, error) {
 		}
 	}
 	return all, nil
+}
+
+// wouldLockOut reports whether no super user could log in if these were the first credentials. No start adds one afterwards.
+func (n *Node) wouldLockOut(first []meta.ScramCredential) bool {
+	authorization := n.o.Static.Authorization()
+	isSuper := func(c meta.ScramCredential) bool { return slices.Contains(authorization.SuperUsers, "User:"+c.User) }
+	return authorization.Enabled && n.authn.AcceptsOnlyScram() && !slices.ContainsFunc(first, isSuper)
 }
 
 // declaredCredentials leaves out the users that are configured already.

@@ -118,3 +118,21 @@ func TestOperatorsOfUsers(t *testing.T) {
 		c.Sluice("user password admin", loginPassword)
 	})
 }
+
+func TestDeclaredUsersWaitForASuperUser(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		password := tlsFile(t, loginPassword)
+		o := cluster.Options{Dir: t.TempDir(), Overrides: []string{
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin",
+			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256",
+			"sluice.apply.file=" + tlsFile(t, "users: [{name: app, password_file: "+password+"}]"),
+		}}
+		first := cluster.Start(t, o)
+		site.AwaitOutput(t, first, "none of the first users is a super user")
+		site.Must(t, first.Stop())
+
+		o.Args = []string{"--add-scram", "SCRAM-SHA-256=[name=admin,password=" + loginPassword + "]"}
+		admin := site.Of(t, cluster.Start(t, o)).With("--user", "admin", "--password-file", password)
+		admin.Expect(0, `^admin\napp\n$`, "user list -o name")
+	})
+}

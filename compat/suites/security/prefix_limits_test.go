@@ -32,6 +32,9 @@ func TestLimitsByPrefix(t *testing.T) {
 		s.Sluice("topic alter a.old -c retention.ms=30d")
 		s.Sluice("limit check")
 
+		s.Sluice("limit set a. min_replicas=3")
+		s.Expect(5, "min_replicas=3", "topic set-replicas a.old 1 --dry-run")
+
 		raceForPartitions(t, s)
 		auto := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("a.auto")}}}
 		s.Sluice("topic add-partitions a.old --total 3")
@@ -112,6 +115,15 @@ func TestApplyJudgesAFileAsAWhole(t *testing.T) {
 	})
 }
 
+func TestLimitsLetAQueueBeDeleted(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 1, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
+		s.Sluice("queue create q -p 1")
+		s.Sluice("limit set q max.message.bytes=1KiB..2MiB")
+		s.Sluice("queue delete q --yes")
+	})
+}
+
 func TestLimitsStopOnlyANewMirror(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		source, s := site.Start(t, 1, "offsets.topic.num.partitions=1"), site.Start(t, 1, "offsets.topic.num.partitions=1")
@@ -120,8 +132,12 @@ func TestLimitsStopOnlyANewMirror(t *testing.T) {
 		s.Expect(4, "with 2 left", "mirror create m --from "+source.Servers())
 		s.Expect(0, `^$`, "topic list -o name")
 
+		s.Sluice("mirror create m --topics other --from " + source.Servers())
+		s.Expect(4, "with 2 left", "mirror alter m --topics .*")
+
 		s.Sluice("limit set a. max_partitions=3")
-		s.Sluice("mirror create m --from " + source.Servers())
+		s.Sluice("mirror alter m --topics .*")
+		s.Await(`3/3`, "limit list")
 		source.Sluice("topic create a.2 -p 1")
 		source.Produce("a.2", 0, 3)
 		s.Await(`4/3`, "limit list")

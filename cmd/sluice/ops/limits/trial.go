@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -18,6 +19,14 @@ type Verdict struct {
 	// Rejected has the error of each planned topic that a limit rejects, by name.
 	Rejected map[string]error
 	Breaches []limit.Breach
+}
+
+// Err joins the rejections.
+func (v Verdict) Err() (err error) {
+	for _, name := range slices.Sorted(maps.Keys(v.Rejected)) {
+		err = errors.Join(err, v.Rejected[name])
+	}
+	return err
 }
 
 // triedAtOnce keeps a query within the call's limit. The controller still rejects what exceeds a total only with an earlier part.
@@ -57,8 +66,5 @@ func Together(ctx context.Context, c *ops.Client, dryRuns func(context.Context) 
 	}
 
 	v, err := Try(ctx, c, prefixes.Query{Planned: trial.Planned()})
-	for _, name := range slices.Sorted(maps.Keys(v.Rejected)) {
-		err = errors.Join(err, v.Rejected[name])
-	}
-	return err
+	return cmp.Or(err, v.Err())
 }

@@ -14,12 +14,13 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
+	"github.com/sluicelog/sluice/controller/limit"
 )
 
 // reopenTimeout covers one change of a setting, which takes a few round trips at any distance.
 const (
 	// closedMaxBytes is the max.message.bytes under which a topic rejects every batch.
-	closedMaxBytes = "1"
+	closedMaxBytes = limit.ClosedMaxBytes
 	reopenTimeout  = 10 * time.Second
 )
 
@@ -99,6 +100,12 @@ func reopen(ctx context.Context, c *ops.Client, before *topics.Detail, cause err
 		}
 	}
 	err := settings.Alter(ctx, c, settings.Topic(before.Name), []kadm.AlterConfig{change}, false)
+	if errors.Is(err, kerr.PolicyViolation) && change.Value != nil { // The value is older than a limit.
+		toDefault := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: maxBytesKey}}
+		if settings.Alter(ctx, c, settings.Topic(before.Name), toDefault, false) == nil {
+			return fmt.Errorf("%w; topic %s now has the default %s, because a limit rejects its former %s", cause, before.Name, maxBytesKey, *change.Value)
+		}
+	}
 	if err == nil || ops.KindOf(err) == ops.NotFound || errors.Is(err, kerr.TopicAuthorizationFailed) { // deleted, or never closed
 		return cause
 	}

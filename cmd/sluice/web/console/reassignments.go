@@ -98,6 +98,9 @@ func reassignment(r *request, planned []reassign.Move) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := reassign.CheckLimits(r.ctx, r.client, planned); err != nil {
+		return nil, err
+	}
 	c := &change{warning: "The partitions stay available. Old replicas are deleted once the new ones are in sync.", next: reassignmentsURL}
 	shown, err := pin(r, c, plan{topic.ID, planned})
 	if shown.TopicID != topic.ID {

@@ -11,19 +11,24 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
-// previewLimits lets a limit reject a new mirror as a whole. No limit stops a running one, because a standby would then lack topics.
-func (s *Service) previewLimits(ctx context.Context, actor audit.Actor, req *mirrors.Request) error {
-	if s.image.Load().Limits().Len() == 0 {
+// previewLimits lets a limit reject a new mirror or a new topic pattern as a whole. No limit stops a running mirror, because a
+// standby would then lack topics.
+func (s *Service) previewLimits(ctx context.Context, actor audit.Actor, req *mirrors.Request, current meta.Mirror) error {
+	keepsTopics := req.Action == mirrors.Alter && req.Topics == nil
+	if keepsTopics || s.image.Load().Limits().Len() == 0 {
 		return nil
 	}
-	_, err := s.preview(ctx, actor, req)
+	_, err := s.preview(ctx, actor, req, current)
 	return err
 }
 
-// checkLimits judges the topics that a preview has given to a mirror.
+// checkLimits judges the topics that a preview has created for a mirror.
 func (s *Service) checkLimits(preview *meta.Image, mirror string) error {
 	var planned []limit.Planned
 	for _, t := range topicsOf(preview, mirror) {
+		if s.image.Load().Topic(t.Name) != nil {
+			continue
+		}
 		p := limit.Planned{Name: t.Name, Partitions: int32(len(t.Partitions)), Config: t.Config}
 		if !t.IsView() && !t.Provisional() {
 			p.Replicas = int16(len(t.Partitions[0].Target()))

@@ -80,7 +80,7 @@ func (s *Service) handleOne(ctx context.Context, actor audit.Actor, req *mirrors
 	case req.Action == mirrors.Create:
 		return s.create(ctx, actor, req)
 	case req.Action == mirrors.Preview:
-		return s.preview(ctx, actor, req)
+		return s.preview(ctx, actor, req, newMirror(req.Name))
 	case m == nil:
 		return none, kafkaproto.Faultf(kerr.ResourceNotFound, "mirror %.260q does not exist", req.Name)
 	case req.Action == mirrors.Describe, (req.Action == mirrors.Promote || req.Action == mirrors.Check) && m.State == mirrors.Promoted:
@@ -93,7 +93,9 @@ func (s *Service) handleOne(ctx context.Context, actor audit.Actor, req *mirrors
 	case m.State == mirrors.Promoting || m.State == mirrors.Promoted:
 		err = rejectf("mirror %s is %s and cannot copy again", m.Name, m.State)
 	case req.Action == mirrors.Alter:
-		m, err = s.configure(ctx, actor, req, *m)
+		if err = s.previewLimits(ctx, actor, req, *m); err == nil {
+			m, err = s.configure(ctx, actor, req, *m)
+		}
 	case req.Action == mirrors.Pause:
 		m, err = s.enter(ctx, m, mirrors.Paused)
 	case req.Action == mirrors.Resume:
@@ -160,7 +162,7 @@ func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors
 }
 
 func (s *Service) create(ctx context.Context, actor audit.Actor, req *mirrors.Request) (none mirrors.Status, err error) {
-	if err := s.previewLimits(ctx, actor, req); err != nil {
+	if err := s.previewLimits(ctx, actor, req, newMirror(req.Name)); err != nil {
 		return none, err
 	}
 	m, err := s.configure(ctx, actor, req, newMirror(req.Name))

@@ -10,13 +10,13 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
-// preview runs the steps of create on a private copy of the metadata.
-func (s *Service) preview(ctx context.Context, actor audit.Actor, req *mirrors.Request) (none mirrors.Status, err error) {
+// preview runs the steps of create or alter on a private copy of the metadata.
+func (s *Service) preview(ctx context.Context, actor audit.Actor, req *mirrors.Request, current meta.Mirror) (none mirrors.Status, err error) {
 	env := *s.o
 	env.Audit, env.Logger, env.EnsureTopic = nil, slog.New(slog.DiscardHandler), func(string) error { return nil }
 	draft := &Service{o: &env, draft: true}
 	draft.image.Store(s.image.Load())
-	m, err := draft.configure(ctx, actor, req, newMirror(req.Name))
+	m, err := draft.configure(ctx, actor, req, current)
 	if err != nil {
 		return none, err
 	}

@@ -2,11 +2,14 @@ package kafkatools
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
@@ -62,7 +65,9 @@ func (c *call) alterUser(e entity, added map[string]string, deleted []string) er
 				return err
 			}
 		}
-		if err := access.DeleteUser(ctx, cl, removed); err != nil {
+		err := access.DeleteUser(ctx, cl, removed)
+		endedByAddition := len(passwords) > 0 && errors.Is(err, kerr.ResourceNotFound) // The two were a pair.
+		if err != nil && !endedByAddition {
 			return err
 		}
 
