@@ -96,6 +96,9 @@ func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
 	}
 	for _, each := range w.topics {
 		w.do(fmt.Sprintf("topic create %s -p %d -r %d%s", each.name, partitionCount, min(each.replicas, brokers), each.settings.words("-c ")))
+		// The topic breaks its limit from the start, which may stop no record, repair or restore.
+		w.do("limit set " + each.name + " min_replicas=4 max.message.bytes=..100")
+		w.do("limit set " + each.name + ".saved min_replicas=1 max.message.bytes=any") // for writeBack
 		if w.ledger.rules[each.name] = each.rules(); each.view != nil {
 			line := "topic create " + each.viewName() + each.view.words("-c ")
 			w.log("as a member: sluice %s", line)
