@@ -105,6 +105,7 @@ func testRollingUpgrade(t *testing.T, n int) {
 			w.finish()
 			state.finish()
 			groups.finish()
+			f.wantLimitsAndPairs()
 			if brokers > 1 {
 				f.wantOrderOfNewProducers()
 			}
