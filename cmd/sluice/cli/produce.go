@@ -153,7 +153,7 @@ func (o *produceFlags) options(e *env, topic string) ([]kgo.Opt, error) {
 	if o.partition < -1 {
 		return nil, usagef("invalid --partition %d: must not be negative", o.partition)
 	}
-	if o.partition >= 0 || strings.Contains(o.format, "%p") {
+	if o.hasPartition() {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	} else if o.partitioner.Place != nil && o.partitioner.Name != "java" { // That is the client's default, which this equals for records without a key.
 		opts = append(opts, kgo.RecordPartitioner(kgo.UniformBytesPartitioner(64<<10, true, true, o.partitioner.Place)))
@@ -200,6 +200,11 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if o.acks != "0" { // Without acknowledgements, a closed connection would lose records silently.
 		c.leaveDroppedBrokers()
 	}
+	placement, err := o.partitioner.Open(c.service(), topic)
+	if err != nil {
+		return err
+	}
+	defer placement.Close()
 	if isTerminal(e.stdin) {
 		e.say("reading records from the terminal; press Ctrl-D to finish")
 	}
@@ -211,7 +216,8 @@ func (e *env) produce(o produceFlags, args []string) error {
 		p.progress = e.startProgress("producing", "record", o.form == formLines)
 	}
 	deleted := e.newTombstones(c, mapper)
-	next, awaitWarning := e.warnOfPlainBytes(topic, deleted.collect(topic, next))
+	next = e.warnOfPlacement(placement, topic, &o, deleted.collect(topic, next))
+	next, awaitWarning := e.warnOfPlainBytes(topic, next)
 	err = p.run(c, next)
 	p.progress.stop()
 	awaitWarning()

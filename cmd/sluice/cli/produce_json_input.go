@@ -214,7 +214,7 @@ func (in *jsonInput) place(r *kgo.Record, t *jsonTarget, number int64) error {
 	case r.Key != nil:
 		if !t.sampled {
 			t.sampled = true
-			if err := in.e.checkPartitioner(in.c, r.Topic, t.partitions, in.o); err != nil {
+			if err := in.e.checkPartitioner(in.c, r.Topic, in.o); err != nil {
 				return err
 			}
 		}

@@ -1,7 +1,9 @@
 package topics
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/roundtrip"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
 // Action is a change of an existing topic.
@@ -43,6 +46,8 @@ type Guard struct {
 	mirror string
 	// allowed has a bit for each of the client's operations on the topic. It is negative if they are unknown.
 	allowed int32
+	// hiddenView is true for a view whose settings the client may not read.
+	hiddenView bool
 }
 
 // LoadGuard reads the settings of a topic, its mirror and the permissions of the client.
@@ -66,8 +71,24 @@ func LoadGuard(ctx context.Context, c *ops.Client, name string) (Guard, error) {
 		func() { g.allowed = allowedOperations(ctx, c, name) },
 		func() { g.mirror = c.MirrorOf(ctx, name) },
 	)
+	if settingsDenied := d.Policy == ""; settingsDenied && permits(g.allowed, acl.Read) {
+		g.hiddenView = rejectsLookups(ctx, c, name)
+	}
 	return g, nil
 }
+
+// rejectsLookups tells a view from a topic with only the Read permission.
+func rejectsLookups(ctx context.Context, c *ops.Client, name string) bool {
+	_, err := ask.New(c.Client).Ask(ctx, ask.Query{Topic: name, At: &ask.At{}, NoValues: true})
+	return errors.Is(err, kerr.InvalidRequest)
+}
+
+// MayRead reports whether the client is known to have Read on an existing topic.
+func MayRead(ctx context.Context, c *ops.Client, name string) bool {
+	return permits(allowedOperations(ctx, c, name), acl.Read)
+}
+
+func permits(allowed int32, op acl.Operation) bool { return allowed >= 0 && allowed&(1<<op) != 0 }
 
 // check is Guard.Check without the client's permissions, because a dry run needs only Describe.
 func (d *Detail) check(ctx context.Context, c *ops.Client, a Action) error {
@@ -77,7 +98,7 @@ func (d *Detail) check(ctx context.Context, c *ops.Client, a Action) error {
 }
 
 // IsView reports whether the topic is known to be a view.
-func (g Guard) IsView() bool { return g.topic.ViewOf != "" }
+func (g Guard) IsView() bool { return g.topic.ViewOf != "" || g.hiddenView }
 
 // Check returns the reason why an action would be rejected, or nil.
 func (g Guard) Check(a Action) error {
@@ -95,7 +116,7 @@ func (g Guard) Check(a Action) error {
 	}
 	switch {
 	case g.IsView():
-		return refuse("it is a view of " + g.topic.ViewOf)
+		return refuse("it is a view of " + cmp.Or(g.topic.ViewOf, "another topic"))
 	case a == Trimming && g.topic.Policy == "compact":
 		return refuse("its cleanup.policy lacks delete")
 	case a == Trimming && g.topic.protected:

@@ -3,7 +3,6 @@ package console
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -11,8 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/ops"
-	"github.com/sluicelog/sluice/cmd/sluice/ops/erasure"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/partitioning"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/records"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/schemas"
@@ -96,9 +93,6 @@ func (d *draft) plan(r *request) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	if rec.Value == nil && rec.Key != nil {
-		warnings = append(warnings, tombstoneWarnings(r, rec.Topic, rec.Key, rec.Partition)...)
-	}
 
 	c := &change{warning: warningText(warnings)}
 	c.apply = func() error {
@@ -112,7 +106,7 @@ func (d *draft) plan(r *request) (*change, error) {
 // place chooses the partition of a record by its key, unless it has one.
 func place(r *request, rec *kgo.Record) (warnings []string, err error) {
 	partitioner, err := partitioning.Named("partitioner", r.get("partitioner"))
-	if err != nil || !partitioning.ByKey(rec) {
+	if err != nil || rec.Key == nil {
 		return nil, err
 	}
 	details, err := r.client.Topics(r.ctx, rec.Topic)
@@ -120,48 +114,29 @@ func place(r *request, rec *kgo.Record) (warnings []string, err error) {
 		return nil, err
 	}
 
-	partitions := len(details[0].Partitions)
-	partitioner.Assign([]*kgo.Record{rec}, partitions)
-	warning, err := partitioner.Check(r.ctx, r.client, rec.Topic, partitions)
-	if misfit, ok := errors.AsType[*partitioning.MisfitError](err); ok {
-		return nil, fmt.Errorf("%w; under Place keys like, choose %s", err, misfit.Fitting)
+	found, err := partitioner.Judge(r.ctx, r.client, rec)
+	if err != nil {
+		return nil, err
 	}
-	if warning != "" {
-		warnings = []string{warning}
+	partitioner.Assign([]*kgo.Record{rec}, len(details[0].Partitions))
+	if found.Text != "" {
+		warnings = []string{found.Text}
 	}
-	return warnings, err
-}
-
-// tombstoneWarnings names the other partitions in which a key keeps a value after a tombstone in one partition.
-func tombstoneWarnings(r *request, topic string, key []byte, partition int32) []string {
-	ctx, cancel := ops.Optional(r.ctx)
-	defer cancel()
-	t := erasure.Topic{Client: r.client, Name: topic, Patience: scanTime}
-	if policy, err := t.Policy(ctx); err != nil || !policy.Compacted { // A producer need not have Read.
-		return nil
-	}
-
-	live, err := t.Live(ctx, key)
-	live = slices.DeleteFunc(live, func(p int32) bool { return p == partition })
-	const rule = "a tombstone deletes a key only in its own partition, "
-	switch {
-	case err != nil:
-		return []string{rule + "and the other partitions could not be searched"}
-	case len(live) > 0:
-		return []string{rule + "and the key has a value in partition " + idList(live) + "; sluice topic erase covers all partitions"}
-	}
-	return nil
+	return warnings, found.Refusal("under Place keys like, choose %s")
 }
 
 // tombstoneNotices warns if the latest record of a key is a tombstone that has left a value in another partition.
-func tombstoneNotices(r *request, latest *ask.Record) (notices []block) {
+func tombstoneNotices(r *request, latest *ask.Record) []block {
 	if !latest.Tombstone() || latest.Key == nil {
 		return nil
 	}
-	for _, warning := range tombstoneWarnings(r, r.topic(), latest.Key, latest.ID.Partition) {
-		notices = append(notices, notice{warn, "The key may not be deleted.", sentence(warning)})
+
+	tombstone := &kgo.Record{Topic: r.topic(), Key: latest.Key, Partition: latest.ID.Partition}
+	found, err := partitioning.Partitioner{}.Judge(r.ctx, r.client, tombstone)
+	if err != nil || found.Text == "" {
+		return nil
 	}
-	return notices
+	return []block{notice{warn, "The key may not be deleted.", sentence(found.Text)}}
 }
 
 // record reads the form. An unedited key or header list is copied from the source, which keeps null and empty apart.

@@ -597,7 +597,7 @@ components:
         partitioner:
           type: string
           enum: [java, librdkafka, sarama]
-          description: Places the keys. Without it java applies, and a tombstone is rejected if another has filled the compacted topic.
+          description: Places the keys. The default is java. Sluice-Warning reports a tombstone that misses its key, and in a dry run also a value.
     NewRecord:
       type: object
       required: [value]

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -109,16 +108,26 @@ func produceRecords(ctx context.Context, c *ops.Client, r *Request) ([]producedR
 	return produced, nil
 }
 
-// place applies the partitioner. It samples the topic only for a tombstone, because a request that
-// reads first is too slow for steady writes.
+// place applies the partitioner, and warns of the first record that would not replace the value of its key.
 func (r *Request) place(ctx context.Context, c *ops.Client, name string, all []*kgo.Record) error {
 	partitioner, err := partitioning.Named("partitioner", name)
 	if err != nil {
 		return err
 	}
 
-	deletesByKey := slices.ContainsFunc(all, func(rec *kgo.Record) bool { return partitioning.ByKey(rec) && rec.Value == nil })
-	if !deletesByKey && !partitioner.Chosen {
+	// Only a dry run checks values, because a request that reads first is too slow for steady writes.
+	checked := slices.DeleteFunc(slices.Clone(all), func(rec *kgo.Record) bool {
+		return !partitioning.ByKey(rec) || rec.Value != nil && !r.dryRun
+	})
+	found, err := partitioner.Judge(ctx, c, checked...)
+	if err != nil {
+		return err
+	}
+	if found.Text != "" {
+		r.Warnings = append(r.Warnings, found.Warning(`send it with "partitioner": %q`))
+	}
+
+	if !partitioner.Chosen {
 		return nil
 	}
 	details, err := c.Topics(ctx, r.topic)
@@ -126,18 +135,7 @@ func (r *Request) place(ctx context.Context, c *ops.Client, name string, all []*
 		return err
 	}
 	partitioner.Assign(all, len(details[0].Partitions))
-	if !deletesByKey {
-		return nil
-	}
-
-	warning, err := partitioner.Check(ctx, c, r.topic, len(details[0].Partitions))
-	if misfit, ok := errors.AsType[*partitioning.MisfitError](err); ok {
-		return fmt.Errorf(`%w; add "partitioner": %q`, err, misfit.Fitting)
-	}
-	if warning != "" {
-		r.Warnings = append(r.Warnings, warning)
-	}
-	return err
+	return nil
 }
 
 // check also sets the encoding of a part that has a schema.
