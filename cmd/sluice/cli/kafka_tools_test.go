@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kafkatools"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 )
@@ -320,6 +322,26 @@ func TestKafkaCommandsOnThreeBrokers(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		expect("kafka-topics --describe --under-replicated-partitions", `^\tTopic: orders\tPartition: 0\tLeader: [12]\tReplicas: \d,\d,\d\tIsr: \d,\d\t`)
 		expect("kafka-topics --describe --unavailable-partitions", `^$`)
+	})
+}
+
+func TestKafkaACLsRemovesAnOddName(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		f := start(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+		cl := f.oddClient()
+		defer cl.Close()
+		odd := kadm.NewACLs().Allow("User:bob ").Topics("t").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+		if _, err := kadm.NewClient(cl).CreateACLs(t.Context(), odd); err != nil {
+			t.Fatal(err)
+		}
+
+		flags := " --allow-principal 'User:bob ' --operation Read --topic t --bootstrap-server " + f.addr
+		if r := f.runKafka("", "kafka-acls --add"+flags); r.code == 0 || !strings.Contains(f.ok("", "acl", "list"), "bob") {
+			t.Errorf("--add: exit code %d: %s", r.code, r.errOut)
+		}
+		if r := f.runKafka("", "kafka-acls --remove --force"+flags); r.code != 0 || strings.Contains(f.ok("", "acl", "list"), "bob") {
+			t.Errorf("--remove: exit code %d: %s", r.code, r.errOut)
+		}
 	})
 }
 

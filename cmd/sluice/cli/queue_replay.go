@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +29,7 @@ Jobs that became dead letters run again, and their letters stay pending.`,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			from := offsets.Position{Whence: offsets.FromStart}
-			if since != "start" {
+			if strings.TrimPrefix(strings.TrimSpace(since), "@") != "start" {
 				var err error
 				if from, err = offsets.ParseTime("--since", since, e.now()); err != nil {
 					return fmt.Errorf("%w, or start", err)

@@ -33,10 +33,11 @@ func TestQueueIsDeletedOnlyAsAWholeInBubble(t *testing.T) {
 
 		form.submit().want(409, "ueue jobs has up to 1 unfinished record")
 		stale := form.submit("force=on").want(200, "topic jobs, topic dlq.jobs; it has up to 1 unfinished record")
-		c.Sluice("produce jobs", "late")
-		stale.submit("typed=jobs").want(409, "changed since the preview")
+		c.Sluice("topic create some -c view.source=jobs -c view.filter=key='k'")
+		stale.submit("typed=jobs").want(409, "changed since the preview", "the view some")
 
 		preview := form.submit("force=on")
+		c.Sluice("produce jobs", "late")
 		preview.submit("typed=other").want(400)
 		preview.submit("typed=jobs").want(200, "Deleted queue jobs")
 		c.Expect(3, "does not exist", "topic describe dlq.jobs")

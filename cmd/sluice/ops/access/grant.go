@@ -20,6 +20,7 @@ type Grant struct {
 	Operations         []acl.Operation
 	Deny, Prefixed     bool
 	Producer, Consumer bool // add the operations of that role
+	Existing           bool // the ACLs are to be removed, so their names need not be fit for new ones
 	FromFlags          bool // errors name command-line flags
 }
 
@@ -62,7 +63,7 @@ func (g Grant) validate() error {
 	}
 	for _, principal := range g.Principals {
 		_, name, _ := strings.Cut(principal, ":")
-		if err := cmp.Or(checkPrincipal(principal), input.NewName("principal", name)); err != nil {
+		if err := cmp.Or(checkPrincipal(principal), g.newName("principal", name)); err != nil {
 			return err
 		}
 	}
@@ -86,9 +87,16 @@ func (g Grant) validate() error {
 // checkName accepts a prefix that ends in a space, which can be the middle of the name of a group.
 func (g Grant) checkName(r acl.Resource) error {
 	if g.Prefixed && r.Type != acl.TypeTopic {
-		return input.NewName("prefix", cmp.Or(strings.TrimRight(r.Name, " "), r.Name))
+		return g.newName("prefix", cmp.Or(strings.TrimRight(r.Name, " "), r.Name))
 	}
-	return input.NewName("resource", r.Name)
+	return g.newName("resource", r.Name)
+}
+
+func (g Grant) newName(kind, name string) error {
+	if g.Existing {
+		return nil
+	}
+	return input.NewName(kind, name)
 }
 
 // Warnings explains why the ACLs of a valid grant may not be enough, or may apply to no client.

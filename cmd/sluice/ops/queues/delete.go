@@ -36,6 +36,7 @@ type Loss struct {
 	// Incomplete names the shards whose groups could not be checked, or is nil.
 	Incomplete error `json:"-"`
 
+	kinds      []string // Work without its counts
 	parts      parts
 	partitions []topics.Partition // of the queue's topic, as they were counted
 }
@@ -103,12 +104,18 @@ func (l *Loss) Warning() string {
 	return "other groups may use the queue's topics, and its dead-letter topic is deleted only if all can be listed: " + l.Incomplete.Error()
 }
 
-// TopicID tells a queue from a later one of the same name. It is empty if the queue has lost its topic.
-func (l *Loss) TopicID() string {
-	if l.parts.topic == nil {
-		return ""
+// Scope identifies the queue, the topics that it loses and the kinds of its Work. It omits the counts, which producers change.
+func (l *Loss) Scope() string {
+	id := ""
+	if l.parts.topic != nil {
+		id = l.parts.topic.ID
 	}
-	return l.parts.topic.ID
+	return fmt.Sprintf("%s %q %q %q", id, l.Topics, l.Kept, l.kinds)
+}
+
+func (l *Loss) addWork(kind, text string) {
+	l.kinds = append(l.kinds, kind)
+	l.Work = append(l.Work, text)
 }
 
 func (l *Loss) addTopic(ctx context.Context, c *ops.Client, positions groupadmin.Positions) error {
@@ -127,7 +134,7 @@ func (l *Loss) addTopic(ctx context.Context, c *ops.Client, positions groupadmin
 	markers := sync.OnceValue(func() map[int32]bool { return onlyMarkers(ctx, c, l.Name) })
 	for _, p := range loss.PartitionList {
 		if p.Start < 0 || p.End < 0 {
-			l.Work = append(l.Work, "an unknown number of unfinished records")
+			l.addWork("records", "an unknown number of unfinished records")
 			return nil
 		}
 		at, known := positions[ops.Partition{Topic: l.Name, Number: p.Partition}]
@@ -140,7 +147,7 @@ func (l *Loss) addTopic(ctx context.Context, c *ops.Client, positions groupadmin
 		}
 	}
 	if unfinished > 0 {
-		l.Work = append(l.Work, wording.UpTo(unfinished, "unfinished record"))
+		l.addWork("records", wording.UpTo(unfinished, "unfinished record"))
 	}
 	return nil
 }
@@ -170,11 +177,11 @@ func (l *Loss) addReaders(ctx context.Context, c *ops.Client, topic, own string)
 	}
 	for _, group := range slices.Compact(slices.Sorted(slices.Values(append(ackedGroups(&loss.Detail), loss.ActiveGroups...)))) {
 		if group != own {
-			l.Work = append(l.Work, fmt.Sprintf("the group %q on topic %s", group, topic))
+			l.addWork("group "+group, fmt.Sprintf("the group %q on topic %s", group, topic))
 		}
 	}
 	for _, view := range loss.Views {
-		l.Work = append(l.Work, "the view "+view.Name)
+		l.addWork("view "+view.Name, "the view "+view.Name)
 	}
 	return loss, l.tolerateGap(loss.Incomplete)
 }
@@ -205,7 +212,7 @@ func (l *Loss) addLetters(ctx context.Context, c *ops.Client) error {
 		return err
 	}
 	if n := Pending(progress); n > 0 {
-		l.Work = append(l.Work, wording.Count(n, "pending dead letter"))
+		l.addWork("letters", wording.Count(n, "pending dead letter"))
 	}
 
 	var all []Queue

@@ -123,7 +123,7 @@ func deleteQueue(r *request) (*dialog, error) {
 		if warning := loss.Warning(); warning != "" {
 			c.effect = []block{notice{Tone: warn, Text: sentence(warning)}}
 		}
-		return c, unchanged(r, c, "queue", loss.TopicID()+" "+loss.Summary())
+		return c, unchanged(r, c, "queue", loss.Scope())
 	}
 	return d, nil
 }

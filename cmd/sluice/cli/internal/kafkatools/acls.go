@@ -139,7 +139,7 @@ func (c *call) bindings(pattern acl.Pattern) (all []acl.Binding, err error) {
 			}
 			some, err := access.Grant{
 				Principals: c.all(effect + "-principal"), Hosts: c.all(effect + "-host"), Resources: []acl.Resource{r},
-				Operations: ops, Deny: effect == "deny", Prefixed: pattern == acl.Prefixed,
+				Operations: ops, Deny: effect == "deny", Prefixed: pattern == acl.Prefixed, Existing: c.has("remove"),
 			}.Bindings()
 			if err != nil {
 				return nil, err
