@@ -37,6 +37,7 @@ func (e *env) configGetCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				settings.MarkUneven(ctx, c.service(), r.target(), found)
 				rows, err := settingRows(found, r, all)
 				if err != nil {
 					return err
@@ -56,7 +57,7 @@ func (e *env) configGetCommand() *cobra.Command {
 // settingRows picks the keys asked for, else those that are not defaults, else all.
 func settingRows(found []settingRow, r resource, all bool) ([]settingRow, error) {
 	rows := slices.DeleteFunc(found, func(s settingRow) bool {
-		return len(r.rest) > 0 && !slices.Contains(r.rest, s.Name) || len(r.rest) == 0 && !all && s.Source == "default"
+		return len(r.rest) > 0 && !slices.Contains(r.rest, s.Name) || len(r.rest) == 0 && !all && s.Source == "default" && s.OnBrokers == nil
 	})
 	for _, key := range r.rest {
 		if !slices.ContainsFunc(rows, func(row settingRow) bool { return row.Name == key }) {
@@ -117,6 +118,9 @@ func overrideNote(r settingRow) string {
 		notes = append(notes, fmt.Sprintf("overridden by %s on brokers %v", r.OverriddenBy, r.OverriddenOn))
 	} else if r.OverriddenBy != "" {
 		notes = append(notes, "overridden by "+r.OverriddenBy)
+	}
+	if uneven := r.Uneven(); uneven != "" {
+		notes = append(notes, uneven)
 	}
 	for _, layer := range r.Hidden() {
 		notes = append(notes, fmt.Sprintf("overrides %s (%s)", valueText(layer.Value, false), settings.SourceName(layer.Source)))

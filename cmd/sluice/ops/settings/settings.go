@@ -91,6 +91,8 @@ type Setting struct {
 	// OverriddenBy is the key of a broker whose value applies instead. OverriddenOn lists the brokers if it is not all.
 	OverriddenBy string  `json:"overridden_by,omitempty"`
 	OverriddenOn []int32 `json:"overridden_on,omitempty"`
+	// OnBrokers has the other values that a topic inherits on single brokers. MarkUneven sets it.
+	OnBrokers map[int32]string `json:"on_brokers,omitempty"`
 	// Synonyms has the value of each layer, strongest first.
 	Synonyms []kadm.ConfigSynonym `json:"-"`
 }

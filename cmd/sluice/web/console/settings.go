@@ -50,6 +50,7 @@ func (s settingsPages) list(r *request) (*page, error) {
 	if err != nil {
 		return p, err
 	}
+	settings.MarkUneven(r.ctx, r.client, resource, all)
 	_, topic, _ := resource.Parts()
 	editable := s.own != "topic" || r.offers(topic, topics.Configuring)
 	p.Toolbar = r.searchBox("Filter settings", field{Name: "name", Type: hidden})
@@ -57,7 +58,7 @@ func (s settingsPages) list(r *request) (*page, error) {
 	for _, setting := range all {
 		switch {
 		case !r.matches(setting.Name):
-		case setting.Source == "default":
+		case setting.Source == "default" && setting.OnBrokers == nil:
 			defaults = append(defaults, setting)
 		default:
 			changed = append(changed, setting)
@@ -73,6 +74,7 @@ func (s settingsPages) list(r *request) (*page, error) {
 				source.Note = "Default: " + shorten(text, 24)
 			}
 		}
+		source.Note = cmp.Or(setting.Uneven(), source.Note)
 		if key, ok := s.key(setting.Name); ok {
 			name.Doc = markdown(key.Doc)
 			if editable && !setting.Sensitive && (s.own != "broker" || !key.ReadOnly()) {
