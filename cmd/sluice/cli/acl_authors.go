@@ -141,10 +141,8 @@ func (e *env) takeOver(c *client, s *jobSelection, jobs []authors.Job, dryRun bo
 	if len(jobs) == 0 {
 		return failf(exitNotFound, `nothing matches; see "sluice acl authors"`)
 	}
-	for _, j := range jobs {
-		if j.Stopped != "" {
-			return failf(exitDenied, "nothing was changed, because %s would not run as you: %s", j, j.Stopped)
-		}
+	if err := access.CheckTakeOver(jobs...); err != nil {
+		return err
 	}
 	var errs []error
 	for _, j := range jobs {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/retry"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
@@ -87,15 +88,8 @@ func mirrorError(err error) error {
 	if !ok {
 		return err
 	}
-	code := codeOf(err)
-	switch fault.Kafka {
-	case kerr.InvalidRequest:
-		code = exitUsage
-	case kerr.ResourceNotFound:
-		code = exitNotFound
-	case kerr.DuplicateResource, kerr.PolicyViolation, kerr.InvalidUpdateVersion:
-		code = exitConflict
-	case kerr.NetworkException:
+	code := exitCodes[ops.MirrorKind(err)]
+	if fault.Kafka == kerr.NetworkException || fault.Kafka == kerr.UnsupportedVersion { // Scripts know these as plain failures.
 		code = exitFailed
 	}
 	return failf(code, "%s", fault.Text)

@@ -52,7 +52,9 @@ after the command exits. Listing more or fewer brokers changes the replication f
 					moves = append(moves, moveRow{Topic: p.Topic, Partition: p.Partition, From: some(p.Replicas), To: to}.Weighed(sizes))
 				}
 				if o.dryRun {
-					e.warnOfTargets(ctx, c, moves)
+					if err := checkTargets(ctx, c, moves); err != nil {
+						return err
+					}
 				}
 				if err := e.carryOut(ctx, c, &o, moves); err != nil || o.dryRun {
 					return err
@@ -70,17 +72,17 @@ after the command exits. Listing more or fewer brokers changes the replication f
 	return cmd
 }
 
-// warnOfTargets adds the controller's check of the brokers to a dry run. Apache Kafka does not list a broker that is down.
-func (e *env) warnOfTargets(ctx context.Context, c *client, moves []moveRow) {
-	v, err := viewCluster(ctx, c)
-	if err != nil || !v.Sluice {
-		return
-	}
-	for _, m := range moves {
-		if err := reassign.CheckTarget(v.View, m); err != nil {
-			e.warn("the reassignment of %s would be rejected: %v", m.Name(), err)
+// checkTargets adds the controller's check of the brokers to a dry run. Apache Kafka does not list a broker that is down.
+func checkTargets(ctx context.Context, c *client, moves []moveRow) error {
+	var errs []error
+	if v, err := viewCluster(ctx, c); err == nil && v.Sluice {
+		for _, m := range moves {
+			if err := reassign.CheckTarget(v.View, m); err != nil {
+				errs = append(errs, failf(exitFailed, "the reassignment of %s would be rejected: %v", m.Name(), err))
+			}
 		}
 	}
+	return errors.Join(errs...)
 }
 
 // cancelMoves takes moves back. That there is none is no error: it may just have ended.

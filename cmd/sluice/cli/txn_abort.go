@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops/txns"
-	"github.com/sluicelog/sluice/txn/twophase"
 )
 
 func (e *env) txnAbortCommand() *cobra.Command {
@@ -25,13 +24,13 @@ Before you abort a prepared transaction, check that no other participant, such a
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
-				open, err := txns.Current(ctx, c.service(), args[0])
+				open, err := txns.PlanEnd(ctx, c.service(), args[0], false)
 				if err != nil {
 					return err
 				}
 				what := fmt.Sprintf("%s: %s, open for %s", quoteText(open.ID), count(int64(len(open.Partitions)), "partition"),
 					e.since(open.StartedMs))
-				if open.State == twophase.StatePrepared {
+				if open.Prepared() {
 					what += "; PREPARED, another participant may already have committed"
 				}
 				if ok, err := e.confirm("abort transaction", []string{what}, yes, dryRun); !ok {
@@ -39,7 +38,7 @@ Before you abort a prepared transaction, check that no other participant, such a
 				}
 				ctx, cancel := context.WithTimeout(e.ctx, e.timeout) // the question may have taken long
 				defer cancel()
-				return e.ended(open.ID, open.Token, false, txns.Abort(ctx, c.service(), open))
+				return e.ended(open.ID, open.Token, false, open.Apply(ctx, c.service()))
 			})
 		},
 	}

@@ -2,7 +2,10 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -28,4 +31,30 @@ func (c *Client) MirrorOf(ctx context.Context, topic string) string {
 		}
 	}
 	return ""
+}
+
+// MirrorKind classifies the error of a request about a mirror.
+func MirrorKind(err error) Kind {
+	code, _ := errors.AsType[*kerr.Error](err)
+	switch code {
+	case kerr.InvalidRequest:
+		return Invalid
+	case kerr.NetworkException: // The broker cannot reach the source.
+		return Unavailable
+	case kerr.DuplicateResource, kerr.PolicyViolation, kerr.UnsupportedVersion:
+		return Conflict
+	}
+	return KindOf(err)
+}
+
+// CheckMirror returns the reason why the broker would reject pausing, resuming or deleting a mirror, or nil.
+func CheckMirror(m *mirrors.Status, action mirrors.Action) error {
+	deletes := action == mirrors.Delete
+	switch {
+	case deletes && m.PartitionCount > 0:
+		return Errorf(Conflict, "mirror %s has topics; promote it first, or delete them", m.Name)
+	case !deletes && (m.State == mirrors.Promoted || m.State == mirrors.Promoting):
+		return Errorf(Conflict, "mirror %s is %s and cannot copy again", m.Name, m.State)
+	}
+	return nil
 }

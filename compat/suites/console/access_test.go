@@ -24,6 +24,11 @@ func TestPermissionsAndSessionsInBubble(t *testing.T) {
 		admin.post("/groups/seek?name=payroll-readers", "to=start", "topic=public").submit().want(200)
 		reader.logIn("reader", "one")
 		reader.await("/topics/public?from=oldest", "in-public")
+		admin.post("/topics/public/view", "name=seen", "filter=key='k'").want(200)
+		admin.post("/security/acls/create", "principal=reader", "role=consumer", "resource=seen").submit().want(200)
+		reader.await("/topics/seen?from=oldest", "in-public").lacks("Key history")
+		reader.get("/topics/public?from=oldest").want(200, "Key history")
+		admin.post("/topics/seen/delete").submit("typed=seen").want(200, "Deleted topic")
 		admin.await("/", "payroll-readers")
 		for _, path := range []string{"/", "/topics", "/groups", "/queues", "/topics/public/groups", "/transactions", "/topics/public/partitions"} {
 			reader.get(path).want(200).lacks("payroll")

@@ -89,6 +89,50 @@ func TestProduceKeepsKeysTogetherInBubble(t *testing.T) {
 	})
 }
 
+// The HTTP API puts a new key where Java does, also in a topic that librdkafka has filled.
+func TestTombstoneFollowsItsValueInBubble(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, s := startSingle(t)
+		c.Sluice("topic create state -p 6 -c cleanup.policy=compact")
+		post := func(body string) (warning string) {
+			t.Helper()
+			resp, err := s.client.Post(s.base+"/api/v1/topics/state/records", "application/json", strings.NewReader(body))
+			site.Must(t, err)
+			site.Must(t, resp.Body.Close())
+			if resp.StatusCode != http.StatusCreated {
+				t.Fatalf("%s: status %d", body, resp.StatusCode)
+			}
+			return resp.Header.Get("Sluice-Warning")
+		}
+		post(`{"records": [{"key": "k1", "value": "a"}]}`)
+		time.Sleep(time.Second)
+		c.Sluice("produce state -K: --partitioner librdkafka", slices.Repeat([]string{"k2:b", "k3:c"}, 300)...)
+
+		const tombstone = `"records": [{"key": "k1", "value": null}]}`
+		if warning := post(`{"partitioner": "librdkafka", ` + tombstone); !strings.Contains(warning, "has a value in partition") {
+			t.Errorf("a tombstone in another partition has the warning %q", warning)
+		}
+		if warning := post("{" + tombstone); warning != "" {
+			t.Errorf("a tombstone in the partition of its value has the warning %q", warning)
+		}
+		s.get("/topics/state/lookup?key=k1").want(200).lacks("may not be deleted")
+	})
+}
+
+func TestTopicShowsTheValueOfOneBrokerInBubble(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, s := startThree(t, 3)
+		c.Sluice("config set broker 2 min.insync.replicas=3")
+		s.await("/topics/t/settings", " on broker ")
+		for _, line := range []string{"config get topic t", "config get topic t --all"} {
+			c.Expect(0, `min.insync.replicas: (3 on broker 2|1 on broker 1, 1 on broker 3)`, line)
+		}
+
+		c.Sluice("topic alter t -c min.insync.replicas=2")
+		s.get("/topics/t/settings").want(200).lacks(" on broker ")
+	})
+}
+
 func TestOnlyAcceptedActionsAreOfferedInBubble(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		source, _ := startSingle(t)

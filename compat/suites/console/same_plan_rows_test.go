@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicelog/sluice/compat/rigs/site"
 )
 
@@ -22,20 +24,47 @@ func startForOperations(t *testing.T) (*site.Site, *visitor) {
 	c.Sluice("produce t", "a", "b", "c")
 	c.Sluice("topic create v -c view.source=t -c view.filter=key='k'")
 	c.Sluice("topic create kept -p 1 -c retention.ms=7d -c sluice.deletion.protection=true")
-	c.Sluice("topic create state -p 6 -c cleanup.policy=compact")
-	c.Sluice("produce state -K: --partitioner librdkafka", "k1:a", "k2:b", "k3:c")
+	for _, topic := range []string{"state", "written", "deleted"} {
+		c.Sluice("topic create -p 6 -c cleanup.policy=compact " + topic)
+		c.Sluice("produce -K: --partitioner librdkafka "+topic, "k1:a", "k2:b", "k3:c")
+	}
 	c.Sluice("group seek g --to 1 --topic t")
 	c.Sluice("queue create jobs -p 1")
 	c.Sluice("produce jobs", "waiting")
 	c.Sluice("schema register t-value - --type avro", `"string"`)
 	c.Sluice("quota set user=alice producer_byte_rate=1MB")
+	c.Sluice("acl create --principal carol --operation read --topic t")
+	c.Sluice("queue create bare -p 1")
+	c.Sluice("produce bare", "waiting")
+	c.Sluice("config set group bare --unset errors.deadletterqueue.topic.name --yes")
+	c.Sluice("queue create failing -p 1")
+	c.Sluice("produce failing", "bad")
+	c.Sluice("consume failing --share -g failing -n 1 --ack reject")
+
+	c.Sluice("topic create payments -p 1")
+	producer := c.Connect(kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic("payments"))
+	site.Must(t, producer.BeginTransaction())
+	site.Must(t, producer.ProduceSync(t.Context(), kgo.StringRecord("a")).FirstErr())
+
+	source := site.Start(t, 1)
+	source.Sluice("topic create copy -p 1")
+	c.Sluice("mirror create done --from " + source.Servers())
+	c.Sluice("mirror promote done --yes")
 	time.Sleep(time.Minute)
 	return c, newVisitor(t, "http://"+c.Brokers[1].HTTP())
 }
 
 func operations(c *site.Site) []operation {
-	return slices.Concat(topicOperations, settingOperations, groupOperations, queueOperations, schemaOperations, accessOperations,
+	return slices.Concat(topicOperations, placementOperations, settingOperations, groupOperations, queueOperations, schemaOperations, accessOperations,
 		clusterOperations, mirrorOperations(c.Brokers[2].HTTP()))
+}
+
+// aclDeletion follows the link of the only ACL, because that has its id.
+func aclDeletion(s *visitor) operation {
+	return operation{
+		command: "acl delete --principal carol --dry-run", dialog: s.get("/security/acls").link("Delete"),
+		want: `User:carol.*Read`,
+	}
 }
 
 var topicOperations = []operation{{
@@ -79,13 +108,24 @@ var topicOperations = []operation{{
 	command: "topic delete kept --dry-run", dialog: "/topics/kept/delete", route: "DELETE /topics/kept",
 	refused: true, want: `because it is protected`,
 }, {
-	command: "produce state -J -p -1", stdin: `{"key": "k1", "value": null}`, dialog: "/topics/state/produce", form: []string{"key=k1", "tombstone=on"},
-	route: "POST /topics/state/records", body: `{"records": [{"key": "k1", "value": null}]}`,
-	refused: true, want: `would not replace those of compacted topic state.*librdkafka`,
-}, {
 	command: "produce v", stdin: "a\n", dialog: "/topics/v/produce", form: []string{"value=a"},
 	route: "POST /topics/v/records", body: `{"records": [{"value": "a"}]}`,
 	refused: true, want: `is a (read-only )?view`,
+}}
+
+// placementOperations write to topics that librdkafka has filled. The command has no dry run, so each of its writes has a topic.
+var placementOperations = []operation{{
+	command: "produce state -J -p -1", stdin: `{"key": "new", "value": "a"}`, dialog: "/topics/state/produce", form: []string{"key=new", "value=a"},
+	route: "POST /topics/state/records", body: `{"records": [{"key": "new", "value": "a"}]}`,
+	refused: true, warned: []string{"API"}, want: `would not replace those of compacted topic state.*librdkafka`,
+}, {
+	command: "produce written -K:", stdin: "k1:b\n", dialog: "/topics/state/produce", form: []string{"key=k1", "value=b"},
+	route: "POST /topics/state/records", body: `{"records": [{"key": "k1", "value": "b"}]}`,
+	refused: true, warned: []string{"command", "API"}, want: `does not replace key "k1" .* has a value in partition \d.*librdkafka`,
+}, {
+	command: "produce deleted -K: -Z", stdin: "k1:\n", dialog: "/topics/state/produce", form: []string{"key=k1", "tombstone=on"},
+	route: "POST /topics/state/records", body: `{"records": [{"key": "k1", "value": null}]}`,
+	refused: true, warned: []string{"command", "API"}, want: `does not replace key "k1" .* has a value in partition \d.*librdkafka`,
 }}
 
 var settingOperations = []operation{{
@@ -126,6 +166,9 @@ var groupOperations = []operation{{
 	command: "group delete jobs --dry-run", dialog: "/groups/delete?name=jobs", route: "DELETE /groups/jobs",
 	refused: true, want: `queue`,
 }, {
+	command: "group delete bare --dry-run", dialog: "/groups/delete?name=bare", route: "DELETE /groups/bare",
+	refused: true, want: `queue bare has up to 1 unfinished record`,
+}, {
 	command: "group delete-offsets jobs --topic jobs --dry-run", dialog: "/groups/delete-offsets?name=jobs", form: []string{"topic=jobs"},
 	route:   "DELETE /groups/jobs/offsets/jobs",
 	refused: true, want: `queue`,
@@ -143,6 +186,15 @@ var queueOperations = []operation{{
 }, {
 	command: "queue replay jobs --since 2h --dry-run", dialog: "/queues/replay?name=jobs", form: []string{"since=time", "time=2h"},
 	want: `up to 1 job since`,
+}, {
+	command: "queue replay jobs --since @start --dry-run", dialog: "/queues/replay?name=jobs", form: []string{"since=start"},
+	want: `up to 1 job`,
+}, {
+	command: "redrive failing --dry-run", dialog: "/queues/redrive?name=failing",
+	want: `1 record`,
+}, {
+	command: "redrive failing --discard --dry-run", dialog: "/queues/discard?name=failing",
+	want: `discards? 1 (dead letter|record)`,
 }, {
 	command: "queue delete jobs --dry-run", dialog: "/queues/delete?name=jobs", form: []string{},
 	refused: true, want: `up to 1 unfinished record`,
@@ -168,6 +220,10 @@ var schemaOperations = []operation{{
 	command: "schema register t-value - --type avro --compatibility SOME", stdin: `"string"`,
 	dialog: "/schemas/compatibility?name=t-value", form: []string{"level=SOME"}, manifest: `schemas: [{subject: t-value, compatibility: SOME}]`,
 	refused: true, want: `compatibility`,
+}, {
+	command: "schema register t-value+ - --type avro --compatibility NONE", stdin: `"string"`,
+	dialog: "/schemas/compatibility?name=t-value+", form: []string{"level=NONE"}, manifest: `schemas: [{subject: "t-value ", compatibility: NONE}]`,
+	refused: true, want: `did you mean "t-value"`,
 }, {
 	command: "schema delete t-value 2 --dry-run", dialog: "/schemas/delete?name=t-value&version=2", form: []string{},
 	refused: true, want: `"t-value" has no version 2`,
@@ -204,6 +260,9 @@ var accessOperations = []operation{{
 	command: "acl take-over --principal none --dry-run", dialog: "/security/take-over?kind=view&name=none",
 	refused: true, want: `nothing matches|work no longer exists`,
 }, {
+	command: "acl take-over --topic v --dry-run", dialog: "/security/take-over?kind=view&name=v",
+	want: `view "?v"?`,
+}, {
 	command: "quota set user=User:bob producer_byte_rate=1MB",
 	dialog:  "/security/quotas/edit", form: []string{"user=User:bob", "quota=producer_byte_rate", "limit=1MB"},
 	manifest: `quotas: [{user: "User:bob", producer_byte_rate: 1MB}]`,
@@ -228,6 +287,9 @@ var clusterOperations = []operation{{
 	command: "partition move t/0 --to 1,9", dialog: "/topics/t/reassign?partition=0", form: []string{"brokers=1,9"},
 	refused: true, want: `broker 9.* registered`,
 }, {
+	command: "partition move t/0 --to 1,9 --dry-run", dialog: "/topics/t/reassign?partition=0", form: []string{"brokers=1,9"},
+	refused: true, want: `broker 9 is not registered`,
+}, {
 	command: "partition move t/7 --cancel --dry-run", dialog: "/topics/t/cancel-reassignment?partition=7",
 	refused: true, want: `no partition 7|t/7 does not exist`,
 }, {
@@ -236,6 +298,12 @@ var clusterOperations = []operation{{
 }, {
 	command: "cluster drain 9 --dry-run", dialog: "/brokers/drain?name=9",
 	refused: true, want: `broker 9`,
+}, {
+	command: "cluster drain 3 --dry-run", dialog: "/brokers/drain?name=3",
+	refused: true, warned: []string{"command"}, want: `every eligible broker already has a replica`,
+}, {
+	command: "txn abort open --dry-run", dialog: "/transactions/end?id=open",
+	want: `1 partition|Partitions 1`,
 }, {
 	command: "txn abort none --yes", dialog: "/transactions/end?id=none",
 	refused: true, want: `"none"`,
@@ -249,6 +317,12 @@ func mirrorOperations(httpPort string) []operation {
 		command: "mirror promote m --dry-run", dialog: "/mirrors/promote?name=m", form: []string{},
 		refused: true, want: `mirror "m" does not exist`,
 	}}
+	for _, verb := range []string{"pause", "resume"} {
+		all = append(all, operation{
+			command: "mirror " + verb + " done", dialog: "/mirrors/" + verb + "?name=done",
+			refused: true, want: `mirror done is promoted and cannot copy again`,
+		})
+	}
 	for _, verb := range []string{"pause", "resume", "delete"} {
 		all = append(all, operation{
 			command: "mirror " + verb + " m", dialog: "/mirrors/" + verb + "?name=m",

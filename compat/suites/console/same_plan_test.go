@@ -16,7 +16,7 @@ import (
 	"github.com/sluicelog/sluice/compat/rigs/site"
 )
 
-// operation is one input, as each interface that offers the operation takes it. No row may change the cluster.
+// operation is one input, as each interface that offers the operation takes it. No row may change what another row sees.
 type operation struct {
 	// command has its arguments separated by spaces. A + stands for a space inside an argument.
 	command, stdin string
@@ -28,6 +28,8 @@ type operation struct {
 	manifest    string
 
 	refused bool
+	// warned lists the interfaces that render the refusal as a warning, because scripts rely on their acceptance.
+	warned []string
 	// want is a pattern that every response must match, in any case.
 	want string
 	// wantJSON replaces it for a plan of the HTTP API, which has fields instead of sentences.
@@ -90,7 +92,7 @@ func (op operation) callAPI(s *visitor) outcome {
 func TestInterfacesAgreeInBubble(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, s := startForOperations(t)
-		for _, op := range operations(c) {
+		for _, op := range append(operations(c), aclDeletion(s)) {
 			all := op.outcomes(c, s)
 			if len(all) < 2 {
 				t.Errorf("%+v compares nothing", op)
@@ -101,8 +103,9 @@ func TestInterfacesAgreeInBubble(t *testing.T) {
 				if got.face == "API" {
 					want = cmp.Or(op.wantJSON, want)
 				}
-				if got.refused != op.refused || !regexp.MustCompile("(?is)"+want).MatchString(got.text) {
-					t.Errorf("%s: the %s has refused=%t; want %t and %q:\n%.600s", cmp.Or(op.command, op.dialog), got.face, got.refused, op.refused, want, got.text)
+				refused := op.refused && !slices.Contains(op.warned, got.face)
+				if got.refused != refused || !regexp.MustCompile("(?is)"+want).MatchString(got.text) {
+					t.Errorf("%s: the %s has refused=%t; want %t and %q:\n%.600s", cmp.Or(op.command, op.dialog), got.face, got.refused, refused, want, got.text)
 				}
 			}
 		}

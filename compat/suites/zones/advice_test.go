@@ -52,7 +52,7 @@ func TestCommandsWarnAboutLeaderRacks(t *testing.T) {
 			s.warns(why, "partition move single/0 --dry-run --to "+to)
 			s.Expect(5, why, "partition move single/0 --to "+to)
 		}
-		s.Sluice("partition move single/0 --dry-run --to 9,2,2")
+		s.Expect(1, "broker 9 is not registered", "partition move single/0 --dry-run --to 9,2,2")
 
 		s.Stop(3)
 		s.warns("", "topic alter single -c sluice.leader.racks=b,c")

@@ -102,6 +102,16 @@ func setUp(j authors.Job) (r settings.Resource, key, value string, level feature
 	return r, "", "", 0
 }
 
+// CheckTakeOver rejects all jobs if one would not run as the client. They must come from a query with AsCaller.
+func CheckTakeOver(jobs ...authors.Job) error {
+	for _, j := range jobs {
+		if j.Stopped != "" {
+			return ops.Errorf(ops.Denied, "nothing was changed, because %s would not run as you: %s", j, j.Stopped)
+		}
+	}
+	return nil
+}
+
 // TakeOver makes the client the author of a job, by setting it up again with the same value. A mirror has no dry run.
 // Callers give each job its own timeout, so distance only slows a list of them.
 func TakeOver(ctx context.Context, c *ops.Client, j authors.Job, dryRun bool) error {

@@ -11,7 +11,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
-	"github.com/sluicelog/sluice/controller/config"
 )
 
 // The refusals for which a front end can offer a remedy.
@@ -58,14 +57,10 @@ func protectPositions(ctx context.Context, c *ops.Client, verb string, g groupad
 		verb, g.Name, strings.Join(jobs, ", and "), c.Style.Advice(ops.GroupOfQueue, g.Name)), ErrQueue}
 }
 
-// jobsOfQueue describes the jobs that a queue holds. It returns nothing for any other share group.
+// jobsOfQueue describes the jobs that a queue holds. It returns nothing unless IsQueue would be true.
 func jobsOfQueue(ctx context.Context, c *ops.Client, name string, positions groupadmin.Positions) ([]string, error) {
 	listed, err := settingOf(ctx, c, settings.Topic(name), ackedGroupsKey)
 	if err != nil || !slices.Contains(strings.Split(listed, ","), name) {
-		return nil, err
-	}
-	letters, err := settingOf(ctx, c, settings.Group(name), config.DeadLetterTopicKey)
-	if err != nil || letters == "" {
 		return nil, err
 	}
 	logs, err := offsets.Resolve(ctx, c, offsets.Query{Topics: []string{name}})

@@ -80,14 +80,36 @@ func Current(ctx context.Context, c *ops.Client, id string) (twophase.Transactio
 	return found[0], nil
 }
 
+// Ending is the plan to commit or abort the open transaction of an id.
+type Ending struct {
+	twophase.Transaction
+	commit bool
+}
+
+// PlanEnd rejects the commit of a transaction that is not prepared.
+func PlanEnd(ctx context.Context, c *ops.Client, id string, commit bool) (Ending, error) {
+	open, err := Current(ctx, c, id)
+	end := Ending{Transaction: open, commit: commit}
+	if err == nil && commit && !end.Prepared() {
+		err = explainEnd(c, id, open.Token, commit, twophase.ErrNotPrepared)
+	}
+	return end, err
+}
+
+// Prepared reports whether another participant may already have decided the outcome.
+func (e Ending) Prepared() bool { return e.State == twophase.StatePrepared }
+
+// Apply ends the transaction of the plan. An abort fences its producer.
+func (e Ending) Apply(ctx context.Context, c *ops.Client) error {
+	if e.commit {
+		return Complete(ctx, c, e.ID, e.Token, true)
+	}
+	return explainEnd(c, e.ID, e.Token, false, with(ctx, c, func(t *twophase.Client) error { return t.Abort(ctx, e.Transaction) }))
+}
+
 // Prepare runs the first phase of two-phase commit.
 func Prepare(ctx context.Context, c *ops.Client, open twophase.Transaction) error {
 	return explainPrepare(open, with(ctx, c, func(t *twophase.Client) error { return t.PrepareToken(ctx, open.ID, open.Token) }))
-}
-
-// Abort aborts the transaction that Current returned, and fences its producer.
-func Abort(ctx context.Context, c *ops.Client, open twophase.Transaction) error {
-	return explainEnd(c, open.ID, open.Token, false, with(ctx, c, func(t *twophase.Client) error { return t.Abort(ctx, open) }))
 }
 
 // Complete runs the second phase of two-phase commit.

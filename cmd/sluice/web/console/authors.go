@@ -43,9 +43,13 @@ func takeOver(r *request) (*dialog, error) {
 			return nil, cmp.Or(err, ops.Errorf(ops.NotFound, "the work no longer exists"))
 		}
 		j := report.Jobs[i]
-		if j.Stopped != "" {
-			return nil, ops.Errorf(ops.Denied, "%s would not run as you: %s", j, j.Stopped)
+		if err := access.CheckTakeOver(j); err != nil {
+			return nil, err
 		}
+		if err := access.TakeOver(r.ctx, r.client, j, true); err != nil {
+			return nil, err
+		}
+
 		c := &change{
 			warning: "From now on, " + j.String() + " runs with your permissions.", done: "Took over " + j.String() + ".",
 			apply: func() error { return access.TakeOver(r.ctx, r.client, j, false) },

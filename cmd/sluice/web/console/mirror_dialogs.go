@@ -228,14 +228,9 @@ func switchMirror(r *request) (*dialog, error) {
 			_, err := r.mirror(mirrors.Request{Action: action, Name: m.Name})
 			return err
 		}}
-		switch {
-		case action == mirrors.Delete && m.PartitionCount > 0:
-			err = ops.Errorf(ops.Conflict, "mirror %s has topics; promote it first, or delete them", m.Name)
-		case action == mirrors.Delete:
+		if action == mirrors.Delete {
 			c.details, c.next = nil, "/mirrors"
-		case m.State == mirrors.Promoted || m.State == mirrors.Promoting:
-			err = ops.Errorf(ops.Conflict, "mirror %s is %s and cannot copy again", m.Name, m.State)
 		}
-		return c, err
+		return c, cmp.Or(err, ops.CheckMirror(&m, action))
 	}}, nil
 }

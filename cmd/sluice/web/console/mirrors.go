@@ -51,10 +51,7 @@ func mirrorList(r *request) (*page, error) {
 func (r *request) mirror(req mirrors.Request) (mirrors.Status, error) {
 	m, err := mirrors.Do(r.ctx, r.client, &req)
 	if fault, ok := errors.AsType[*kafkaproto.Fault](err); ok && fault.Kafka != kerr.ClusterAuthorizationFailed {
-		err = ops.Errorf(cmp.Or(map[*kerr.Error]ops.Kind{
-			kerr.InvalidRequest: ops.Invalid, kerr.NetworkException: ops.Unavailable, kerr.DuplicateResource: ops.Conflict,
-			kerr.PolicyViolation: ops.Conflict, kerr.UnsupportedVersion: ops.Conflict,
-		}[fault.Kafka], ops.KindOf(err)), "%s", fault.Text)
+		err = ops.Errorf(ops.MirrorKind(err), "%s", fault.Text)
 	}
 	return m, err
 }
@@ -134,7 +131,7 @@ func mirrorDetail(r *request) (*page, error) {
 	if m.State == mirrors.Paused || slices.ContainsFunc(m.Partitions, func(p mirrors.Partition) bool { return p.State == mirrors.Stopped }) {
 		p.Actions = append(p.Actions, r.changes(action("Resume"))...)
 	}
-	if m.PartitionCount == 0 {
+	if ops.CheckMirror(&m, mirrors.Delete) == nil {
 		p.Actions = append(p.Actions, r.changes(action("Delete").as(danger))...)
 	}
 	p.Actions = append(p.Actions, r.changes(action("Promote").as(primary))...)

@@ -89,7 +89,7 @@ func setCompatibility(r *request) (*dialog, error) {
 			return &change{
 				done:  "Set the compatibility of " + subject + " to " + r.get("level") + ".",
 				apply: func() error { return r.registry.SetCompatibility(r.ctx, subject, r.get("level")) },
-			}, nil
+			}, r.registry.CheckName(r.ctx, subject)
 		},
 	}, err
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
-	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/txns"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
@@ -68,18 +67,15 @@ func endTransaction(r *request) (*dialog, error) {
 		c.warning, c.done = "This makes the transaction's records visible permanently.", "Committed the transaction."
 	}
 	d.plan = func() (*change, error) {
-		txn, err := txns.Current(r.ctx, r.client, r.get("id"))
-		switch {
-		case err != nil:
+		txn, err := txns.PlanEnd(r.ctx, r.client, r.get("id"), commit)
+		if err != nil {
 			return nil, err
-		case txn.State == twophase.StatePrepared:
-			c.warning += " The transaction is prepared: choose the same outcome as the other participant, or the two will disagree."
-			c.apply = func() error { return txns.Complete(r.ctx, r.client, txn.ID, txn.Token, commit) }
-		case commit:
-			return nil, ops.Errorf(ops.Conflict, "only its producer can commit a transaction that is not prepared")
-		default:
-			c.apply = func() error { return txns.Abort(r.ctx, r.client, txn) }
 		}
+		if txn.Prepared() {
+			c.warning += " The transaction is prepared: choose the same outcome as the other participant, or the two will disagree."
+		}
+
+		c.apply = func() error { return txn.Apply(r.ctx, r.client) }
 		c.effect = []block{stats{
 			{Label: "State", Value: txn.State}, {Label: "Age", Value: r.since(txn.StartedMs)}, {Label: "Token", Value: txn.Token.String()},
 			{Label: "Partitions", Value: count(len(txn.Partitions)), Note: wording.SomeOf(txn.Partitions)},
