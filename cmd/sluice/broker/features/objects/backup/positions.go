@@ -46,7 +46,7 @@ func restoredPositions(src *source, found contents, topics []meta.RestoredTopic,
 	}
 	for _, g := range src.groups {
 		next, moved := groupState{id: g.id, share: g.share}, false
-		for _, p := range withAddedPartitions(src.old, g.positions, seeds) {
+		for _, p := range withAddedPartitions(src.old, g, seeds) {
 			if p.Partition < 0 || int(p.Partition) >= len(seeds[p.Topic]) {
 				continue
 			}
@@ -146,21 +146,22 @@ func (p position) cut(seed meta.Seed, s *stored) position {
 }
 
 // withAddedPartitions starts a group at the beginning of the partitions that its topics have gained since the backup.
-// Without a position it would start at their end by default.
-func withAddedPartitions(old *meta.Image, positions []position, seeds map[kafkaproto.TopicID][]meta.Seed) []position {
-	all, has, extended := slices.Clone(positions), make(map[kafkaproto.PartitionID]bool), make(map[kafkaproto.TopicID]bool)
-	for _, p := range positions {
+// Without a position it would start at their end by default. The cluster has at least the feature level of the backup.
+func withAddedPartitions(old *meta.Image, g groupState, seeds map[kafkaproto.TopicID][]meta.Seed) []position {
+	all, has, extended := slices.Clone(g.positions), make(map[kafkaproto.PartitionID]bool), make(map[kafkaproto.TopicID]bool)
+	for _, p := range g.positions {
 		has[p.PartitionID] = true
 	}
-	for _, p := range positions {
+	for _, p := range g.positions {
 		t := old.TopicByID(p.Topic)
 		if t == nil || extended[p.Topic] {
 			continue
 		}
 		extended[p.Topic] = true
+		isStart := old.FeatureLevel() >= feature.Level14 && !g.share && !releasesRecords(t, g.id, p.metadata)
 		for n := len(old.Source(t).Partitions); n < len(seeds[p.Topic]); n++ {
 			if id := (kafkaproto.PartitionID{Topic: p.Topic, Partition: int32(n)}); !has[id] {
-				all = append(all, position{PartitionID: id, offset: seeds[p.Topic][n].Start})
+				all = append(all, position{PartitionID: id, offset: seeds[p.Topic][n].Start, isStart: isStart})
 			}
 		}
 	}

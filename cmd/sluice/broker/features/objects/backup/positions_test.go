@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/calls/finished"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/history"
 	"github.com/sluicelog/sluice/log/bucket"
 )
@@ -59,6 +60,38 @@ func TestOnlyALossLowersAnIntactPosition(t *testing.T) {
 		}
 		if (f.version() == intactVersion) != (c.intact > 0) {
 			t.Errorf("%s: version %d", name, f.version())
+		}
+	}
+}
+
+func TestAddedPartitionsAreRestoredAsStarts(t *testing.T) {
+	for name, c := range map[string]struct {
+		level feature.Level
+		group groupState
+		want  bool
+	}{
+		"consumer group":  {feature.Level14, groupState{id: "g"}, true},
+		"share group":     {feature.Level14, groupState{id: "g", share: true}, false},
+		"acked retention": {feature.Level14, groupState{id: "audit"}, false},
+		"below level 14":  {feature.Level13, groupState{id: "g"}, false},
+	} {
+		f := testFile()
+		f.records = []string{
+			record("FEATURE_LEVEL", `"name":%q,"featureLevel":%d`, feature.Name, c.level),
+			record("TOPIC", `"name":"orders","topicId":"%s","topicVersion":1,"partitions":[[0]],"config":{"retention.acked.groups":"audit"}`, orders),
+			record("IMAGE", `"version":9,"featuresEpoch":-1`),
+		}
+		old, err := f.image()
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		c.group.positions = []position{at(orders, 0, 24)}
+		f.groups = []groupState{c.group}
+		topics := []meta.RestoredTopic{{Name: "orders", Seeds: []meta.Seed{{End: 30}, {Start: 5, End: 30}}}}
+		groups, _ := restoredPositions(&source{file: f, old: old, earlier: f}, nil, topics, nil)
+		if got := groups[0].positions; len(got) != 2 || got[0].isStart || got[1].isStart != c.want || got[1].offset != 5 {
+			t.Errorf("%s: got %+v", name, got)
 		}
 	}
 }
