@@ -163,6 +163,9 @@ func (m *Machine) startAdded(group string, t *fetchedTopic) {
 // until then only monitoring asks for their offsets.
 func (m *Machine) noteOffer(group, topic string, g growth) {
 	if assigned := m.assignedPartitions(group, topic, g); assigned > g.seen.offeredTo {
+		if isNewTopic := g.known == 0; isNewTopic && g.seen.offeredTo == 0 {
+			m.lapseLater(group, topic, g.seen.topic)
+		}
 		g.seen.offeredTo = assigned
 		g.seen.offeredAt = m.env.Now.Steady
 	}

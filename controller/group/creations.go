@@ -4,11 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sluicelog/sluice/controller/coord"
-	"github.com/sluicelog/sluice/controller/group/internal/offsets"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 // A topic that is created while a group has members has no record from before the group began. All its partitions count as
@@ -20,13 +17,10 @@ import (
 //	12:30  another group subscribes              its policy decides, as for any existing topic
 //
 // A new coordinator finds the creations in the metadata, and the times with members in the groups' records (runs.go).
+// claims.go stores that a group may not have a start again.
 
 // newTopicMs is twice the interval at which clients look for new topics by default.
 const newTopicMs = 600_000
-
-// waivedHeader is the key of a header of an offset's tombstone (feature level 14). It has the id of a new topic in which a
-// client has deleted the group's offsets.
-const waivedHeader = "start.waived"
 
 // creations has the topics that were created lately, and the groups that had members then.
 type creations struct {
@@ -34,7 +28,7 @@ type creations struct {
 	topics map[kafkaproto.TopicID]creation
 	runs   map[string][]run // by group, in order
 	// claimed has the starts that were given or waived. A restart of the group must not renew them.
-	claimed map[claim]bool
+	claimed map[claim]claimState
 	// unchecked has the names that recheckCreations has not seen.
 	unchecked []string
 }
@@ -51,7 +45,8 @@ type claim struct {
 
 func newCreations() creations {
 	return creations{
-		image: meta.Empty(), topics: make(map[kafkaproto.TopicID]creation), runs: make(map[string][]run), claimed: make(map[claim]bool),
+		image: meta.Empty(), topics: make(map[kafkaproto.TopicID]creation), runs: make(map[string][]run),
+		claimed: make(map[claim]claimState),
 	}
 }
 
@@ -102,60 +97,30 @@ func (m *Machine) recheckCreations() {
 func (m *Machine) claimCreation(group, topic string, id kafkaproto.TopicID) bool {
 	m.followImage() // The metadata may have changed within the step.
 	b := &m.creations
-	created, known := b.topics[id]
-	if !known || b.claimed[claim{group, id}] || m.env.Now.Steady-created.steady > newTopicMs || !m.cluster.remembersStart(topic, group) {
-		return false
-	}
-	if !slices.ContainsFunc(b.runs[group], func(r run) bool { return r.covers(created) }) {
+	if b.claimed[claim{group, id}] != unclaimed || !m.isNewTo(group, topic, id) {
 		return false
 	}
 
-	b.claimed[claim{group, id}] = true
+	b.claimed[claim{group, id}] = given
 	return true
+}
+
+// isNewTo reports whether a topic was created within newTopicMs, while a group had members.
+func (m *Machine) isNewTo(group, topic string, id kafkaproto.TopicID) bool {
+	created, known := m.creations.topics[id]
+	if !known || m.env.Now.Steady-created.steady > newTopicMs || !m.cluster.remembersStart(topic, group) {
+		return false
+	}
+	return slices.ContainsFunc(m.creations.runs[group], func(r run) bool { return r.covers(created) })
 }
 
 // release undoes the claim of a group that has stopped before a member had the start.
 func (b *creations) release(group string, id kafkaproto.TopicID) { delete(b.claimed, claim{group, id}) }
 
-// waiveCreation keeps any coordinator from giving the start of a new topic to a group whose offset was just deleted.
-func (m *Machine) waiveCreation(key offsets.Key, id kafkaproto.TopicID) {
-	if _, isNew := m.creations.topics[id]; !isNew || len(m.creations.runs[key.Group]) == 0 {
-		return
-	}
-
-	m.creations.claimed[claim{key.Group, id}] = true
-	m.env.Out.Write(coord.Record{Key: offsets.AppendKey(nil, key), Headers: []batch.RecordHeader{{Key: waivedHeader, Value: id[:]}}})
-}
-
-// replayWaiver follows the tombstone of an offset.
-func (m *Machine) replayWaiver(r *coord.Record) error {
-	key, err := offsets.DecodeKey(r.Key)
-	if err != nil {
-		return err
-	}
-
-	if id, found := headerOf(r, waivedHeader); found && len(id) == len(kafkaproto.TopicID{}) {
-		m.creations.claimed[claim{key.Group, kafkaproto.TopicID(id)}] = true
-	}
-	return nil
-}
-
-// resumeOffers begins offerMs at the load for the new topics that members already have. They may not ask for offsets again
-// until a rebalance, days later.
-func (m *Machine) resumeOffers() {
-	for group, topics := range m.sighted {
-		for topic, seen := range topics {
-			if g := m.growthOf(group, topic, seen.topic); g.seen != nil && g.known == 0 {
-				m.noteOffer(group, topic, g)
-			}
-		}
-	}
-}
-
 // expire forgets the creations that no group can claim any more, and the runs that cover no other.
 func (b *creations) expire(now int64) {
 	maps.DeleteFunc(b.topics, func(_ kafkaproto.TopicID, created creation) bool { return now-created.steady > newTopicMs })
-	maps.DeleteFunc(b.claimed, func(c claim, _ bool) bool {
+	maps.DeleteFunc(b.claimed, func(c claim, _ claimState) bool {
 		_, isNew := b.topics[c.topic]
 		return !isNew
 	})

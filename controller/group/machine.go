@@ -50,6 +50,7 @@ func NewMachine(cfg Config) *Machine { return newMachine(cfg, clusterOf(&Options
 func newMachine(cfg Config, c cluster) *Machine {
 	m := &Machine{cfg: cfg, cluster: c, sighted: make(sightings), ended: make(map[kafkaproto.ProducerID]txnEnd)}
 	m.creations = newCreations()
+	m.noted = make(notedStarts)
 	m.env = shard.Env{
 		Topics: c.topics, Find: m.find, Changed: m.recheckSightings, Headers: m.runHeaders,
 		RecordLimit: func() int { return cfg.recordLimit(c.maxMessageBytes()) },
@@ -119,7 +120,7 @@ func (m *Machine) Apply(r *coord.Record) error {
 		if err := m.offsets.Apply(r); err != nil || r.Value != nil {
 			return err
 		}
-		return m.replayWaiver(r)
+		return m.replayClaim(r)
 	}
 	k, err := shard.DecodeKey(r.Key)
 	if err != nil {

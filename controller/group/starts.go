@@ -37,6 +37,8 @@ type notedTopic struct {
 	offsets []kafkaproto.Offset
 	// left is true while no member subscribes to the topic.
 	left bool
+	// lapsed is true for a new topic whose offer has ended under an earlier coordinator. All its partitions have a start.
+	lapsed bool
 }
 
 func (n *notedTopic) start(partition int32) (kafkaproto.Offset, bool) {
@@ -56,6 +58,13 @@ func (s notedStarts) of(group, topic string, id kafkaproto.TopicID) *notedTopic 
 	return nil
 }
 
+func (s notedStarts) put(group, topic string, n *notedTopic) {
+	if s[group] == nil {
+		s[group] = make(map[string]*notedTopic)
+	}
+	s[group][topic] = n
+}
+
 func (s notedStarts) forget(group, topic string) {
 	delete(s[group], topic)
 	if len(s[group]) == 0 {
@@ -67,13 +76,7 @@ func (m *Machine) noteStart(key offsets.Key, id kafkaproto.TopicID, start kafkap
 	n := m.noted.of(key.Group, key.Topic, id)
 	if n == nil {
 		n = &notedTopic{topic: id, at: m.env.Now.Steady}
-		if m.noted == nil {
-			m.noted = make(notedStarts)
-		}
-		if m.noted[key.Group] == nil {
-			m.noted[key.Group] = make(map[string]*notedTopic)
-		}
-		m.noted[key.Group][key.Topic] = n
+		m.noted.put(key.Group, key.Topic, n)
 	}
 
 	for len(n.offsets) <= int(key.Partition) {

@@ -47,6 +47,25 @@ func (r *logRig) subscribe(topics ...string) {
 
 func (r *logRig) wait(seconds int) { r.pollFor(seconds, r.member) }
 
+// offerNewTopic creates the topic u with records, and has the member find it and get its starts.
+func (r *logRig) offerNewTopic() {
+	r.Helper()
+	r.createTopic("u", 3)
+	r.write(3)
+	r.subscribe("u")
+	r.starts("u", 0, 5, 0)
+}
+
+func (r *logRig) commitInNewTopic(partition int32, offset kafkaproto.Offset) {
+	r.Helper()
+	in := &commitInput{version: 9, group: "g", member: r.member.id, generation: r.member.epoch, retention: -1}
+	in.partitions = []shard.CommitPartition{{Topic: "u", TopicID: r.image.Topic("u").ID, Partition: partition, Offset: offset}}
+	reply := r.replies[r.submit(in)]
+	if codes, _ := reply.([]int16); !slices.Equal(codes, []int16{0}) {
+		r.Fatalf("the commit got %v", reply)
+	}
+}
+
 // In startCases the group has just started. Partition 0 had older records, 1 had lost all of its 5, and the others had none.
 var startCases = map[string]func(r *logRig){
 	"a late first commit": func(r *logRig) {
@@ -288,6 +307,70 @@ var startCases = map[string]func(r *logRig){
 		r.wait(62)
 		r.rebalance()
 		r.starts("u", -1, -1, -1)
+	},
+	"a failover after the offer of a new topic has ended": func(r *logRig) {
+		r.offerNewTopic()
+		r.wait(62)
+		r.reload()
+		r.starts("u", -1, -1, -1)
+
+		r.stop()
+		r.reload()
+		r.startOn("u")
+		r.starts("u", -1, -1, -1)
+	},
+	"the offer of a new topic ends while the group is stopped": func(r *logRig) {
+		r.offerNewTopic()
+		r.stop()
+		r.advance(offerMs)
+		r.reload()
+		r.startOn("u")
+		r.starts("u", -1, -1, -1)
+	},
+	"a failover within the offer of a new topic": func(r *logRig) {
+		r.offerNewTopic()
+		r.reload()
+		r.starts("u", 0, 5, 0)
+
+		r.wait(62)
+		r.reload()
+		r.starts("u", -1, -1, -1)
+	},
+	"a first commit within the offer of a new topic": func(r *logRig) {
+		r.offerNewTopic()
+		r.commitInNewTopic(0, 7)
+		r.wait(62)
+		r.reload()
+		r.starts("u", 7, 5, 0)
+	},
+	"a failover before a late first commit in a new topic": func(r *logRig) {
+		r.offerNewTopic()
+		r.wait(62)
+		r.reload()
+		r.commitInNewTopic(2, 7)
+		r.stop()
+		r.failOver()
+		r.starts("u", 0, 5, 7)
+	},
+	"offsets are deleted within the offer of a new topic": func(r *logRig) {
+		r.offerNewTopic()
+		r.stop()
+		r.submit(&deleteOffsetsInput{group: "g", topics: []fetchTopic{{topic: "u", topicID: r.image.Topic("u").ID, partitions: []int32{0, 1, 2}}}})
+		r.startOn("u")
+		r.wait(62)
+		r.reload()
+		r.commitInNewTopic(2, 7)
+		r.starts("u", -1, -1, 7)
+	},
+	"a group is deleted after the offer of a new topic": func(r *logRig) {
+		r.offerNewTopic()
+		r.wait(62)
+		r.stop()
+		r.submit(replying(func(m *Machine) (bool, error) { return true, m.deleteGroup("g") }))
+		r.startOn("u")
+		r.reload()
+		r.commitInNewTopic(2, 7)
+		r.starts("u", -1, -1, 7)
 	},
 	"a failover after the offsets of a new topic were deleted": func(r *logRig) {
 		r.commit(0, 7)

@@ -155,13 +155,15 @@ func (m *Machine) noteStarts(group string, bounds Bounds) (complete bool) {
 	complete = true
 	for _, t := range m.unplaced(group) {
 		g := m.growthOf(group, t.name, t.id)
+		noted := m.noted.of(group, t.name, t.id)
+		wasNew := noted != nil && noted.lapsed
 		assigned := sync.OnceValue(func() int32 { return m.assignedPartitions(group, t.name, g) })
 		for _, p := range t.partitions {
 			key := offsets.Key{Group: group, Topic: t.name, Partition: p}
 			switch log, known := bounds[kafkaproto.PartitionID{Topic: t.id, Partition: p}]; {
 			case !known:
 				complete = false
-			case g.added(p) || m.committedIn(group, t.name, t.id, p):
+			case wasNew || g.added(p) || m.committedIn(group, t.name, t.id, p):
 				if p < assigned() {
 					m.noteStart(key, t.id, log.Start)
 				}

@@ -9,5 +9,5 @@ var addedMutants = []mutant{
 	{name: "starts: a group that never commits keeps its start", file: "controller/group/starts.go",
 		old: "return now-n.at > offerMs", new: "return false", by: direct("controller/group", "TestStarts")},
 	{name: "starts: a topic is new to a group again after each restart", file: "controller/group/creations.go",
-		old: "b.claimed[claim{group, id}] = true", new: "", by: direct("controller/group", "TestStarts")},
+		old: "b.claimed[claim{group, id}] = given", new: "", by: direct("controller/group", "TestStarts")},
 }
