@@ -102,6 +102,12 @@ func (m *Machine) unusedFor(g shard.Group, id, topic string) (ms int64, abandone
 	return m.env.Now.Earliest() - last + m.cfg.OffsetRetentionMs, true
 }
 
+// isIdle reports whether a share group has had no members for as long as makes an offset abandoned.
+func (m *Machine) isIdle(g shard.Group) bool {
+	since, empty := g.RetentionStart(0)
+	return empty && since > 0 && m.env.Now.Earliest()-since >= m.cfg.OffsetRetentionMs
+}
+
 // cleanUpAbandoned deletes the groups beyond the limit and returns their offsets. It asks for the log starts of the others.
 func (m *Machine) cleanUpAbandoned() (expired []GroupStats) {
 	all := m.allAbandoned()

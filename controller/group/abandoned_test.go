@@ -257,3 +257,27 @@ func TestNumberedNamesAreAFamilyOfTheirOwn(t *testing.T) {
 		t.Errorf("billing-8f3a2c has the family %q, and billing-monthly %q", generated, familyOf("billing-monthly"))
 	}
 }
+
+func TestShareGroupIsIdleAfterAWeekWithoutMembers(t *testing.T) {
+	r := newLogRig(t, feature.Level14, shard.Share)
+	want := func(idle bool, topics ...string) {
+		t.Helper()
+		if got := r.machine.stats()[0]; got.Idle != idle || !slices.Equal(got.Shared, topics) {
+			t.Fatalf("got %+v, want idle %v and the topics %q", got, idle, topics)
+		}
+	}
+
+	r.start()
+	r.wait(120)
+	want(false, "t")
+
+	r.stop()
+	r.advance(r.machine.cfg.OffsetRetentionMs - 1)
+	r.failOver()
+	want(false)
+	r.advance(1)
+	want(true)
+
+	r.start()
+	want(false, "t")
+}

@@ -123,7 +123,10 @@ func (m *Machine) stats() []GroupStats {
 		s := GroupStats{
 			Group: id, State: g.State, Protocol: g.ProtocolType, Members: g.Members, Type: string(g.Type),
 		}
-		if g.Members > 0 && g.Type != shard.Share {
+		if g.Type == shard.Share {
+			s.Shared = slices.Sorted(found.Topics())
+			s.Idle = m.isIdle(found)
+		} else if g.Members > 0 {
 			s.Subscribed = slices.Sorted(found.Topics())
 		}
 		for _, k := range m.offsets.Keys(id, "") {

@@ -104,6 +104,10 @@ type GroupStats struct {
 	Type     string // classic, consumer, share or streams
 	// Subscribed has the sorted topics of the members. It is empty for a share group, which commits no offsets.
 	Subscribed []string
+	// Shared has the sorted topics of the members of a share group.
+	Shared []string
+	// Idle is true for a share group that is known to have had no members for Config.OffsetRetentionMs.
+	Idle bool
 }
 
 // OffsetStats is one committed offset.

@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/rigs/bubble"
 	"github.com/sluicelog/sluice/compat/rigs/site"
@@ -23,6 +25,17 @@ func requireNoWarning(s *site.Site) {
 			s.T.Fatalf("health warns: %+v", f)
 		}
 	}
+}
+
+// warnedGroups returns those of the names that health warns of, each followed by a space.
+func warnedGroups(s *site.Site, names ...string) (groups string) {
+	health := fmt.Sprint(s.Health())
+	for _, name := range names {
+		if strings.Contains(health, fmt.Sprintf("group %q loses", name)) {
+			groups += name + " "
+		}
+	}
+	return groups
 }
 
 func TestWarningOfTheAgeLimit(t *testing.T) {
@@ -98,15 +111,7 @@ func TestWarningOfShareGroups(t *testing.T) {
 		s.Sluice("produce t", "unread")
 		s.Sluice("consume t --share -g finished -n 1")
 
-		warned := func() (groups string) {
-			health := fmt.Sprint(s.Health())
-			for _, name := range []string{"finished", "jobs", "stopped"} {
-				if strings.Contains(health, fmt.Sprintf("group %q loses", name)) {
-					groups += name + " "
-				}
-			}
-			return groups
-		}
+		warned := func() string { return warnedGroups(s, "finished", "jobs", "stopped") }
 		requireNoWarning(s)
 		s.Poll("the warnings", func() bool { return warned() == "jobs stopped " })
 		s.Expect(0, `problem: .*"jobs" loses unread records to retention.ms in \d+s: jobs/0`, "group describe jobs")
@@ -118,6 +123,48 @@ func TestWarningOfShareGroups(t *testing.T) {
 		time.Sleep(45 * time.Second)
 		if got := warned(); got != "finished jobs " {
 			t.Errorf("health warns of: %s", got)
+		}
+	})
+}
+
+// joinShareGroup adds a member that never fetches. It stays for a session timeout.
+func joinShareGroup(s *site.Site, client *kgo.Client, group, topic string) {
+	s.T.Helper()
+	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: "m", SubscribedTopicNames: []string{topic}}
+	resp, err := req.RequestWith(s.T.Context(), client)
+	s.Must(err)
+	s.Must(kerr.ErrorForCode(resp.ErrorCode))
+}
+
+func TestWarningFollowsTheMembersOfShareGroups(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 1, append(settings, "log.retention.check.interval.ms=2000", "offsets.retention.minutes=1")...)
+		s.Sluice("queue create jobs -p 1")
+		s.Sluice("topic alter jobs -c retention.ms=60000 --yes")
+		s.Sluice("queue create idlejobs -p 1")
+		s.Sluice("topic alter idlejobs -c retention.ms=60000 --yes")
+		s.Sluice("topic create t -p 1 -c retention.ms=60000")
+		s.Sluice("topic create other -p 1")
+		s.Sluice("group seek idle --share --topic t --to start")
+		time.Sleep(time.Minute)
+		s.Sluice("group seek hung --share --topic t --to start")
+		s.Sluice("group seek moved --share --topic t --to start")
+
+		client := s.Connect()
+		for _, when := range []string{"before a loss", "after a loss"} {
+			for _, topic := range []string{"jobs", "idlejobs", "t"} {
+				s.Sluice("produce "+topic, "unread")
+			}
+			for second := 0; second < 90; second += 5 {
+				joinShareGroup(s, client, "hung", "t")
+				joinShareGroup(s, client, "moved", "other")
+				joinShareGroup(s, client, "jobs", "other")
+				if got := warnedGroups(s, "hung", "idle", "idlejobs", "jobs", "moved"); second == 45 && got != "hung idlejobs jobs " {
+					t.Errorf("%s, health warns of: %s", when, got)
+				}
+				time.Sleep(5 * time.Second)
+			}
+			s.Expect(0, `"records": *0\b`, "topic describe -o json t")
 		}
 	})
 }

@@ -137,5 +137,7 @@ func (g *group) CheckFetch(*string, int32) *kerr.Error { return nil }
 // CheckOffsetDelete implements shard.Group.
 func (g *group) CheckOffsetDelete() *kerr.Error { return kerr.GroupIDNotFound }
 
-// RetentionStart implements shard.Group.
-func (g *group) RetentionStart(committed int64) (int64, bool) { return committed, true }
+// RetentionStart implements shard.Group. The last assignment of a group without members is from when it became empty.
+func (g *group) RetentionStart(committed int64) (int64, bool) {
+	return max(committed, g.AssignedAt), len(g.members) == 0
+}

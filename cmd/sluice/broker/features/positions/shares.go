@@ -19,41 +19,49 @@ const (
 
 // watchShares returns the first unfinished offsets of share groups. It leaves out a group whose state cannot be read now.
 func (s *Service) watchShares(ctx context.Context, groups []group.GroupStats) []watched {
-	var ids []string
+	var shares []group.GroupStats
 	for _, g := range groups {
 		if g.Type == shareType {
-			ids = append(ids, g.Group)
+			shares = append(shares, g)
 		}
 	}
 
-	found := make([][]watched, len(ids))
-	task.Parallel(ctx, min(len(ids), shareWorkers), func(worker int) {
-		for i := worker; i < len(ids); i += shareWorkers {
+	found := make([][]watched, len(shares))
+	task.Parallel(ctx, min(len(shares), shareWorkers), func(worker int) {
+		for i := worker; i < len(shares); i += shareWorkers {
 			starts, err := task.Await(ctx, func(done func(map[kafkaproto.PartitionID]share.Position, error)) {
-				s.env.Shares.StoredPositions(ids[i], done)
+				s.env.Shares.StoredPositions(shares[i].Group, done)
 			})
 			if err != nil { // The further groups could wait as long.
 				return
 			}
-			found[i] = s.watchStarts(ids[i], starts)
+			found[i] = s.watchStarts(shares[i], starts)
 		}
 	})
 	return slices.Concat(found...)
 }
 
-func (s *Service) watchStarts(id string, starts map[kafkaproto.PartitionID]share.Position) (all []watched) {
+// watchStarts leaves out an idle group, and the topics that a running group no longer reads. A queue always counts.
+func (s *Service) watchStarts(g group.GroupStats, starts map[kafkaproto.PartitionID]share.Position) (all []watched) {
 	img := s.env.Controller.Image()
 	for _, p := range slices.SortedFunc(maps.Keys(starts), comparePartitions) {
-		if t := img.TopicByID(p.Topic); t != nil && starts[p].Start >= 0 && s.isLimited(t) {
-			isQueue := slices.Contains(t.Settings(s.env.Config).AckedGroups, id)
-			all = append(all, watched{position: position{group: id, id: p}, topic: t.Name, offset: starts[p].Start, mayBeAbandoned: !isQueue})
+		t := img.TopicByID(p.Topic)
+		if t == nil || starts[p].Start < 0 || !s.isLimited(t) {
+			continue
+		}
+
+		_, subscribed := slices.BinarySearch(g.Shared, t.Name)
+		isUsed := subscribed || slices.Contains(t.Settings(s.env.Config).AckedGroups, g.Group)
+		isStopped := g.Members == 0 && !g.Idle
+		if isUsed || isStopped {
+			all = append(all, watched{position: position{group: g.Group, id: p}, topic: t.Name, offset: starts[p].Start, mayBeAbandoned: !isUsed})
 		}
 	}
 	return all
 }
 
-// withoutAbandoned drops the share positions that retention has overtaken, until they are after the log start again. A share
-// group has no time of its last use, and its start offset follows the log start. A new coordinator warns until the next loss.
+// withoutAbandoned drops the positions of stopped share groups that retention has overtaken, until they are after the log start
+// again. A start offset follows the log start, so a new coordinator warns until the next loss.
 func (s *Service) withoutAbandoned(all []watched, bounds group.Bounds) (used []watched) {
 	next := make(map[position]kafkaproto.Offset)
 	for _, w := range all {

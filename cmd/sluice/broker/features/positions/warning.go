@@ -40,7 +40,7 @@ type watched struct {
 	position
 	topic  string
 	offset kafkaproto.Offset
-	// mayBeAbandoned is set for a share group that is no queue. See withoutAbandoned.
+	// mayBeAbandoned is set for a share group that has no members and is no queue. See withoutAbandoned.
 	mayBeAbandoned bool
 }
 
