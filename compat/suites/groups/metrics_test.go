@@ -11,7 +11,7 @@ import (
 
 func TestManyOffsetsLeaveTheSumsAndTheOldestLag(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := site.Start(t, 1, "sluice.metrics.group.offsets=3", "offsets.topic.num.partitions=1")
+		s := site.Start(t, 3, "sluice.metrics.group.offsets=3", "offsets.topic.num.partitions=1")
 		s.Sluice("topic create t -p 3")
 		s.Sluice("produce t -p 1", "a", "b")
 		time.Sleep(time.Second)
@@ -26,7 +26,7 @@ func TestManyOffsetsLeaveTheSumsAndTheOldestLag(t *testing.T) {
 		}
 
 		s.Sluice("group seek a --topic t --to start")
-		want(map[string]int{"kafka_consumergroup_lag{": 3, "kafka_consumergroup_lag_seconds{": 3, "sluice_metrics_offsets_left_out 0": 1})
+		want(map[string]int{"kafka_consumergroup_lag{": 3, "kafka_consumergroup_lag_seconds{": 3, "sluice_metrics_offsets_left_out 0": 3})
 
 		s.Sluice("group seek b --topic t --to start")
 		want(map[string]int{
