@@ -84,6 +84,10 @@ func TestGroupCommands(t *testing.T) {
 				}
 				o.Sluice("topic alter " + kind + ackedBy + kind)
 				o.awaitStart(kind, 4)
+				if kind == "share" { // A share group for which the topic of its name keeps records is a queue.
+					o.fails("group delete-offsets --yes --topic share share", 4, "queue share has up to 6 unfinished records")
+					o.Sluice("topic alter share --yes --unset retention.policy --unset retention.acked.groups")
+				}
 				o.Sluice("group delete-offsets --yes --topic " + kind + " " + kind)
 				o.prints("group offsets -o name " + kind)
 				o.Sluice("group delete --yes " + kind)
