@@ -2,7 +2,9 @@ package mirror
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -115,9 +117,57 @@ func TestNewTopicThatTheLoginCannotSeeIsAGap(t *testing.T) {
 		s.Await("no gap prevents", "mirror promote m --dry-run")
 
 		old.Sluice("topic create refunds -p 1")
-		s.Expect(4, `gaps prevent the promotion \(topics:refunds\)`, "mirror promote m --yes")
+		s.Expect(4, `gaps prevent the promotion \(hidden:refunds\)`, "mirror promote m --yes")
 		s.Await("refunds.*denies access", "mirror status m")
+
+		denials := func() int { return strings.Count(old.Brokers[0].Output(), `"event":"denial"`) }
+		time.Sleep(2 * time.Minute) // The audit log reports repeats at the end of a window.
+		before := denials()
+		time.Sleep(3 * time.Minute)
+		if after := denials(); before == 0 || after != before {
+			t.Errorf("the source had audited %d denials, and now %d", before, after)
+		}
+		if out := s.Sluice("cluster health"); strings.Contains(out, "fails to copy") {
+			t.Errorf("a topic that ACLs exclude is a problem: %s", out)
+		}
+		s.Expect(0, "refunds.*denies access", "mirror status m")
 		s.Sluice("mirror alter m --topics ord.*")
 		s.Await("is promoted", "mirror promote m --yes")
+	})
+}
+
+func TestAnchoredPatternUnderPrefixedACLsHasNoGap(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		old, s := startSecured(t), startSite(t, 1)
+		old.Sluice("topic create shop.orders stock.items -p 1")
+		old.grant(allow("copy", kadm.OpRead, kadm.OpDescribeConfigs).Topics("shop.", "stock.").ResourcePatternType(kadm.ACLPatternPrefixed))
+		s.Sluice("mirror create m --groups=false --topics ^shop[.].*|^stock[.].* --from " + old.secure + " --source-config " + old.properties)
+		s.Await("no gap prevents", "mirror promote m --dry-run")
+
+		s.Sluice("mirror alter m --topics ^shop[.].*|^staff[.].*")
+		s.Expect(4, `gaps prevent the promotion \(hidden\)`, "mirror promote m --yes")
+		s.Await("is promoted", "mirror promote m --yes --accept hidden")
+	})
+}
+
+func TestOnlyAMirrorOfAllTopicsIsSuggestedAWildcard(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		old, s := startSecured(t), startSite(t, 1)
+		old.Sluice("topic create orders idle -p 1")
+		old.Sluice("acl create --principal * --operation all --topic * --group *")
+		wildcard := func() bool {
+			time.Sleep(30 * time.Second)
+			_, err := old.Match(0, `topic: ["']\*`, "acl suggest --principal copy")
+			return err == nil
+		}
+
+		s.Sluice("mirror create m --groups=false --topics orders --from " + old.secure + " --source-config " + old.properties)
+		if wildcard() {
+			t.Errorf("a mirror of one topic gets:\n%s", old.Sluice("acl suggest --principal copy"))
+		}
+		s.Sluice("mirror alter m --topics .*")
+		if !wildcard() {
+			t.Errorf("a mirror of all topics gets:\n%s", old.Sluice("acl suggest --principal copy"))
+		}
 	})
 }

@@ -21,6 +21,7 @@ const (
 	gapCluster       kind = "cluster"
 	gapRecords       kind = "records"
 	gapTopics        kind = "topics"
+	gapHidden        kind = "hidden"
 	gapTopicSettings kind = "topic-settings"
 	gapACLs          kind = "acls"
 	gapGroups        kind = "groups"
@@ -44,6 +45,7 @@ var kinds = map[kind]struct {
 	gapCluster:       {remedy: "check sluice cluster health and try again", required: true},
 	gapRecords:       {remedy: "correct the cause, or force the promotion", required: true},
 	gapTopics:        {remedy: "correct the cause"},
+	gapHidden:        {remedy: "grant the mirror's login access on the source, or accept this gap", routine: true},
 	gapTopicSettings: {remedy: "remove them on the source"},
 	gapACLs:          {remedy: "correct the cause, or run sluice mirror alter --acls=false"},
 	gapGroups:        {remedy: "check the ACLs of the mirror's login on the source"},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,85 +21,87 @@ const (
 	searchTimeout = requestTimeout / 4
 )
 
-// search has the topics that match a pattern, and of which the source's brokers have replicas.
+// search is what a source hides of the topics that match a pattern.
 type search struct {
 	pattern string
 	at      time.Duration // on the monotonic clock
-	topics  []string
-	// complete is true if every broker has listed all its directories.
-	complete bool
+	// denied has the sorted topics of which the source's brokers have replicas, and that the login may not describe.
+	denied []string
+	// mayHideMore is true if a broker has not listed its replicas, and the login could not see every matching name.
+	mayHideMore bool
 }
 
 // hiddenTopics reports the topics that the pattern matches and that the mirror's login may not describe. A listing omits
-// them silently.
-func (r *runner) hiddenTopics(ctx context.Context, m *meta.Mirror, listed catalog, maxAge time.Duration) notes {
-	names, areAll := spelledOut(m.Pattern)
-	if areAll {
-		return r.deniedTopics(ctx, m, listed, names)
-	}
-
-	stored := r.search(ctx, m.Pattern, maxAge)
-	found := r.deniedTopics(ctx, m, listed, append(names, stored.topics...))
-	if !stored.complete {
-		found = append(found, r.checkNewTopicsVisible(ctx, m)...)
-	}
-	return found
-}
-
-// search lists the source's replicas, unless the last search is younger than maxAge.
-func (r *runner) search(ctx context.Context, pattern string, maxAge time.Duration) search {
-	now := r.o.Clock.Steady()
-	if last := r.searched.Load(); last != nil && last.pattern == pattern && now-last.at < maxAge {
-		return *last
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
-	if !r.source.mayListReplicas(ctx) {
-		return search{}
-	}
-
-	next := search{pattern: pattern, at: now}
-	next.topics, next.complete = r.source.storedTopics(ctx, pattern)
-	r.searched.Store(&next)
-	return next
-}
-
-// deniedTopics asks for each name that the listing lacks.
-func (r *runner) deniedTopics(ctx context.Context, m *meta.Mirror, listed catalog, names []string) (found notes) {
-	names = slices.DeleteFunc(names, func(name string) bool { return listed.topics[name] != nil })
-	if len(names) == 0 {
-		return nil
-	}
-
-	slices.Sort(names)
-	names = slices.Compact(names)
-	asked, err := r.source.catalog(ctx, m, names)
+// them silently. Only a topic that the pattern names fails to copy, because ACLs may exclude the others on purpose.
+func (r *runner) hiddenTopics(ctx context.Context, m *meta.Mirror, listed catalog, maxAge time.Duration) (found notes) {
+	named, areAll := spelledOut(m.Pattern)
+	denied, err := r.source.denied(ctx, m, listed, named)
 	found.fail(gapSource, "", "", err)
-	for _, name := range names {
-		if asked.denies(name) {
-			found.fail(gapTopics, name, "", explain(kerr.TopicAuthorizationFailed))
+	for _, name := range denied {
+		found.fail(gapTopics, name, "", explain(kerr.TopicAuthorizationFailed))
+	}
+	if areAll {
+		return found
+	}
+
+	s, err := r.search(ctx, m, listed, maxAge)
+	found.fail(gapSource, "", "", err)
+	for _, name := range s.denied {
+		if listed.topics[name] == nil && !slices.Contains(denied, name) {
+			found.fail(gapHidden, name, "", errors.New("the source denies access to it"))
 		}
 	}
-	return found
-}
-
-// checkNewTopicsVisible is for a source that does not list its replicas. It reports a gap if the login could not see a
-// topic with an unforeseen name.
-func (r *runner) checkNewTopicsVisible(ctx context.Context, m *meta.Mirror) (found notes) {
-	name := "sluice-mirror-probe"
-	if pattern, err := regexp.Compile(m.Pattern); err == nil {
-		prefix, _ := pattern.LiteralPrefix()
-		name = prefix + name
-	}
-
-	asked, err := r.source.catalog(ctx, m, []string{name})
-	found.fail(gapSource, "", "", err)
-	if asked.denies(name) {
-		found.fail(gapTopics, "", "", errors.New("the source may hide topics from the mirror's login, and does not list the replicas of all its brokers; "+
+	if s.mayHideMore {
+		found.fail(gapHidden, "", "", errors.New("the source may hide topics from the mirror's login, and does not list the replicas of all its brokers; "+
 			"grant the login Describe on the source's cluster and check those brokers, or name each topic in --topics"))
 	}
 	return found
+}
+
+// search returns the last search if that is younger than maxAge. Unless maxAge is 0, it does not ask again for a topic that
+// is still stored and still not listed, because the source audits each denial.
+func (r *runner) search(ctx context.Context, m *meta.Mirror, listed catalog, maxAge time.Duration) (search, error) {
+	next := search{pattern: m.Pattern, at: r.o.Clock.Steady()}
+	var known []string
+	if last := r.searched.Load(); last != nil && last.pattern == m.Pattern && maxAge > 0 {
+		if next.at-last.at < maxAge {
+			return *last, nil
+		}
+		known = last.denied
+	}
+
+	stored, complete := r.source.storedTopics(ctx, m.Pattern)
+	var unknown []string
+	for _, name := range stored {
+		if _, wasDenied := slices.BinarySearch(known, name); wasDenied && listed.topics[name] == nil {
+			next.denied = append(next.denied, name)
+		} else {
+			unknown = append(unknown, name)
+		}
+	}
+
+	denied, err := r.source.denied(ctx, m, listed, unknown)
+	next.denied = slices.Sorted(slices.Values(append(next.denied, denied...)))
+	if err == nil && !complete {
+		denied, err = r.source.denied(ctx, m, listed, probes(m.Pattern))
+		next.mayHideMore = len(denied) > 0
+	}
+	if err == nil {
+		r.searched.Store(&next)
+	}
+	return next, err
+}
+
+// denied asks for each name that the listing lacks, and returns those that the login may not describe.
+func (s source) denied(ctx context.Context, m *meta.Mirror, listed catalog, names []string) ([]string, error) {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	names = slices.DeleteFunc(names, func(name string) bool { return listed.topics[name] != nil })
+	if len(names) == 0 {
+		return nil, nil
+	}
+
+	asked, err := s.catalog(ctx, m, names)
+	return slices.DeleteFunc(names, func(name string) bool { return !asked.denies(name) }), err
 }
 
 func (c catalog) denies(topic string) bool {
@@ -109,10 +110,12 @@ func (c catalog) denies(topic string) bool {
 }
 
 // storedTopics returns the matching topics of which the source's brokers have replicas. That needs Describe on the cluster,
-// and no permission on the topics.
+// and no permission on the topics. A view has no replicas.
 func (s source) storedTopics(ctx context.Context, pattern string) (names []string, complete bool) {
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
 	whole, err := compilePattern(pattern)
-	if err != nil {
+	if err != nil || !s.mayListReplicas(ctx) {
 		return nil, false
 	}
 
