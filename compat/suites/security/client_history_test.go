@@ -94,9 +94,10 @@ func TestClientHistoryOfAnOpenClusterOnBinary(t *testing.T) {
 		}
 	}
 	browse(t, s.Brokers[1].HTTP(), "/topics/idle")
-	if rows := site.JSON[historyListing](s, "topic clients idle").Rows; len(rows) > 0 {
-		t.Errorf("opening the topic's page has used it: %+v", rows)
-	}
+	browse(t, s.Brokers[1].HTTP(), "/topics/orders")
+	s.Expect(0, `sluice-look .*Read +Topic:orders`, "topic clients orders")
+	s.Expect(0, `(?s)User:ANONYMOUS", client "sluice-look" [^\n]*Read on Topic "orders"`, "acl suggest")
+	s.Expect(0, `idle +- +unknown: the history is complete for only`, "topic unused")
 	for path, want := range map[string]string{
 		"/topics-unused?for=1h&gaps=1m": "unknown: the history", "/clients?open=on": "billing",
 		"/": "Open listeners", "/clients": "checkout", "/topics/orders/groups": "checkout", "/topics-unused": "unknown: the history",

@@ -19,18 +19,22 @@ func TestUnusedTopicsOmitWaitingWorkAndIgnoreLooks(t *testing.T) {
 		s := site.Start(t, 1, smallInternalTopics...)
 		s.Sluice("topic create abandoned paused source -p 1")
 		s.Sluice("topic create some -c view.source=source -c view.filter=offset>=0")
+		s.Sluice("topic create events -p 1")
+		s.Sluice("topic create urgent -c view.source=events -c view.filter=offset>=0")
 		s.Sluice("queue create backlog")
 		s.Sluice("queue create empty")
 		s.Sluice("produce backlog", "a job")
 		s.Produce("abandoned", 0, 10)
 		s.Sluice("consume abandoned -g retired -n 4")
-		member := s.Connect(kgo.ConsumerGroup("waiting"), kgo.ConsumeTopics("paused"))
-		member.PauseFetchTopics("paused")
+		member := s.Connect(kgo.ConsumerGroup("waiting"), kgo.ConsumeTopics("paused", "urgent"))
+		member.PauseFetchTopics("paused", "urgent")
 		s.Await(`waiting\s.*Stable`, "group list")
 		time.Sleep(2 * time.Minute)
 
 		s.Sluice("group list -o wide")
 		s.Sluice("group describe retired")
+		s.Expect(0, `sluice-details .*Read +Topic:abandoned`, "topic clients abandoned")
+		s.Expect(0, `events .*unknown: its view urgent is needed: .*"waiting" subscribes`, "topic unused --for 1m")
 		if s.Try("produce some", "a record").Status == 0 {
 			t.Fatal("a view has accepted a record")
 		}
@@ -86,5 +90,25 @@ func TestSuggestionLetsASpareConsumerTakeOver(t *testing.T) {
 		owner.Expect(0, `User:spare .*Read +Topic:commands .*dispatch`, "topic clients commands")
 		owner.Expect(5, "", "topic clients other")
 		owner.Expect(5, "", "cluster usage")
+	})
+}
+
+func TestTopicClientsNameOnlyTheGroupsOfTheTopic(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 1, smallInternalTopics...)
+		s.Sluice("topic create orders other -p 1")
+		s.Sluice("queue create jobs")
+		for _, topic := range []string{"orders", "other", "jobs"} {
+			s.Sluice("produce "+topic, "a record")
+		}
+		s.Sluice("consume orders -n 1")
+		s.Sluice("consume other -g unrelated -n 1")
+		s.Sluice("consume jobs --share -g jobs -n 1")
+
+		s.Expect(0, `Read +Topic:other .* ago +unrelated\n`, "topic clients other")
+		s.Expect(0, `Read +Topic:jobs .* ago +jobs\n`, "topic clients jobs")
+		if out := s.Sluice("topic clients orders -o json"); strings.Contains(out, "consumer_groups") {
+			t.Errorf("a reader without a group has one: %s", out)
+		}
 	})
 }

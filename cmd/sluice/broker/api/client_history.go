@@ -228,6 +228,9 @@ func (b *Broker) clientHistory(r *Request, q uses.Query) uses.Report {
 	report := b.Uses.Report(q, func(resource acl.Resource) bool {
 		return r.mayDescribe(resource) || (isOwner && resource.Type == acl.TypeGroup)
 	})
+	if q.Groups && q.Topic != "" {
+		report.Rows = b.withoutUnrelatedGroups(r, q.Topic, report.Rows)
+	}
 	if !r.permits(acl.Alter, acl.Cluster()) {
 		report.HideGroups()
 	}

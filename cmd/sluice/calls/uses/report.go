@@ -57,6 +57,8 @@ type Report struct {
 	Hidden bool `json:"hidden,omitempty"`
 	// GroupsHidden is true if HideGroups has removed any.
 	GroupsHidden bool `json:"groups_hidden,omitempty"`
+	// TopicsHidden is true if Topics omits any that the caller may not describe.
+	TopicsHidden bool `json:"topics_hidden,omitempty"`
 	// Policy is nil without an authorizer. It has only the super users that have rows.
 	Policy *acl.Policy `json:"policy,omitempty"`
 	// Truncated is true if there are more than MaxClients.
@@ -68,6 +70,8 @@ type Report struct {
 // Topic is the last use of a topic's records. Reading a view is also a use of its source.
 type Topic struct {
 	Name string `json:"name"`
+	// ViewOf is the source of a view.
+	ViewOf string `json:"view_of,omitempty"`
 	// KnownMs is the running time since the broker first saw the topic.
 	KnownMs int64 `json:"known_ms"`
 	// LastMs is 0 if there was no use. IdleMs is then meaningless.

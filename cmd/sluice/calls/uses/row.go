@@ -20,9 +20,19 @@ const (
 	InternalClientID = "sluice-internal"
 )
 
-// DetailsClientID is the client id with which Sluice's tools read a detail that their result can omit. It earns no ACL,
-// and is no use of a topic.
-const DetailsClientID = "sluice-details"
+// The client ids with which Sluice's tools read records without using the topic.
+const (
+	// DetailsClientID reads a detail that a result can omit, and earns no ACL.
+	DetailsClientID = "sluice-details"
+	// LookClientID reads the records that a topic's page opens with. The page fails without them.
+	LookClientID = "sluice-look"
+)
+
+// OwnSoftware is the software name of the sluice command.
+const OwnSoftware = "sluice"
+
+// SearchSuffix ends the software version of the sluice command while it tries a SASL mechanism that is not its last.
+const SearchSuffix = "-searching"
 
 // MirrorClientIDPrefix begins the client id with which a mirror of any release reads its source.
 const MirrorClientIDPrefix = "sluice-mirror-"
@@ -47,6 +57,13 @@ func (c Client) Stemmed() Client {
 		c.Merged = true
 	}
 	return c
+}
+
+// OnlyLooks reports whether the client is one of Sluice's tools, with DetailsClientID or LookClientID. The id alone does not
+// show that, because any program can choose it. A merged client has it only if the originals had only looked.
+func (c Client) OnlyLooks() bool {
+	isOwn := c.Software == OwnSoftware || c.Listener == HTTPListener || c.Merged
+	return isOwn && (c.ClientID == DetailsClientID || c.ClientID == LookClientID)
 }
 
 // Access is what an authorizer is asked, or would be. The zero value only says that a client was there.
@@ -78,7 +95,7 @@ func (a Access) JoinsGroup() bool {
 	return a.Operation == acl.Read && a.Resource.Type == acl.TypeGroup && !a.Denied
 }
 
-// Records reports whether the access is to the records of a topic, which is what makes the topic used.
+// Records reports whether the access is to the records of a topic. That makes the topic used, unless it is a look.
 func (a Access) Records() bool { return a.TopicID != kafkaproto.TopicID{} }
 
 // Row sums up the requests of one client for one access.
@@ -86,6 +103,11 @@ type Row struct {
 	Client
 	Access
 	Totals
+}
+
+// IsDetail reports whether the row is for a detail that a result can omit.
+func (r *Row) IsDetail() bool {
+	return r.ClientID == DetailsClientID && r.OnlyLooks() && r.Operation != acl.Write
 }
 
 // Totals are the times and the traffic of a row.

@@ -30,7 +30,23 @@ func readRules(ctx context.Context, c *ops.Client, within time.Duration) (client
 		err = ops.Codef(ops.Denied, kerr.ClusterAuthorizationFailed, "seeing the groups of users needs the Alter permission on the cluster")
 	}
 	rules := grants.Rules{Policy: *cmp.Or(h.Policy, &acl.Policy{AllowIfNoACL: true}), ACLs: new(acl.Set)}
+	if err == nil && grants.HasMirror(h.Rows) {
+		rules.Topics, err = existingTopics(ctx, c)
+	}
 	return h, rules.With(stored, nil), err
+}
+
+// existingTopics returns none unless the caller may describe all.
+func existingTopics(ctx context.Context, c *ops.Client) (names []string, err error) {
+	h, err := clients.Read(ctx, c, uses.Query{View: uses.ByTopic})
+	if h.TopicsHidden {
+		return nil, err
+	}
+
+	for _, t := range h.Topics {
+		names = append(names, t.Name)
+	}
+	return names, err
 }
 
 // Suggest returns the ACLs that the clients of a period need, and the lines that an operator must read with them. A period

@@ -22,6 +22,8 @@ type History struct {
 	Policy *acl.Policy
 	// GroupsHidden is true if the principals lack their groups, because the caller may not alter the cluster.
 	GroupsHidden bool
+	// TopicsHidden is true if Topics omits any that the caller may not describe.
+	TopicsHidden bool
 }
 
 // Read asks every broker. A broker that does not answer is in Coverage.Missing, and is no error. Without Describe on the
@@ -56,6 +58,7 @@ func sum(responses []calls.Reply[uses.Report], now time.Time) History {
 	h := History{Rows: uses.Sum(withForwarded(slices.Concat(rows...))), Topics: sumTopics(topics), Coverage: coverageOf(responses, now)}
 	h.Policy = sumPolicies(responses)
 	h.GroupsHidden = slices.ContainsFunc(responses, func(r calls.Reply[uses.Report]) bool { return r.Value.GroupsHidden })
+	h.TopicsHidden = slices.ContainsFunc(responses, func(r calls.Reply[uses.Report]) bool { return r.Value.TopicsHidden })
 	slices.SortFunc(h.Rows, uses.Busiest)
 	h.Coverage.Merged = slices.ContainsFunc(h.Rows, func(r uses.Row) bool { return r.Merged || r.Unnamed })
 	return h
@@ -82,6 +85,7 @@ func sumTopics(all []uses.Topic) (sums []uses.Topic) {
 
 		last := &sums[len(sums)-1]
 		last.Use(t.LastMs, t.IdleMs)
+		last.ViewOf = cmp.Or(last.ViewOf, t.ViewOf)
 		last.Job = cmp.Or(last.Job, t.Job)
 		last.KnownMs = min(last.KnownMs, t.KnownMs) // A broker may still know a predecessor of the same name.
 	}

@@ -54,10 +54,10 @@ func List(ctx context.Context, c *ops.Client, q uses.Query) (Listing, error) {
 	return h.listing(), err
 }
 
-// withConsoleDetails adds the requests that the console has sent for details to the row of their browser.
+// withConsoleDetails adds the requests that the console has sent for details and looks to the row of their browser.
 func withConsoleDetails(rows []uses.Row) []uses.Row {
 	for i := range rows {
-		if rows[i].Listener == uses.HTTPListener && rows[i].ClientID == uses.DetailsClientID {
+		if rows[i].Listener == uses.HTTPListener && rows[i].OnlyLooks() {
 			rows[i].ClientID = uses.HTTPClientID
 		}
 	}

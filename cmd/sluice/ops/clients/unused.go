@@ -49,7 +49,7 @@ func Unused(ctx context.Context, c *ops.Client, criteria Criteria) (IdleTopics, 
 	h, err := Read(ctx, c, uses.Query{View: uses.ByTopic})
 	result := h.idle(criteria)
 	if err == nil && slices.ContainsFunc(result.Topics, func(t IdleTopic) bool { return t.Unused }) {
-		result.addWaiting(ctx, c)
+		result.addWaiting(ctx, c, h.Topics)
 	}
 	return result, err
 }

@@ -6,17 +6,24 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/groupadmin"
 )
 
-// addWaiting withdraws the verdict on each topic that a group still needs, although nobody fetches it. If a group cannot be
-// read, it could need any topic.
-func (idle IdleTopics) addWaiting(ctx context.Context, c *ops.Client) {
+// addWaiting withdraws the verdict on each topic that a group still needs, although nobody fetches it or its views. If a group
+// cannot be read, it could need any topic.
+func (idle IdleTopics) addWaiting(ctx context.Context, c *ops.Client, all []uses.Topic) {
 	reasons, err := waitingGroups(ctx, c)
 	var unchecked string
 	if err != nil {
 		unchecked = "a group may need it: " + err.Error()
+	}
+
+	for _, t := range all {
+		if t.ViewOf != "" && reasons[t.Name] != "" && reasons[t.ViewOf] == "" {
+			reasons[t.ViewOf] = fmt.Sprintf("its view %s is needed: %s", t.Name, reasons[t.Name])
+		}
 	}
 
 	for i := range idle.Topics {

@@ -33,7 +33,7 @@ func Judge(rows []uses.Row, before Rules, change Change) Effect {
 		row := &rows[i]
 		switch {
 		case row.Denied || row.Operation == 0:
-		case row.ClientID == uses.DetailsClientID:
+		case row.IsDetail():
 			if ends(row) {
 				e.Details = append(e.Details, *row)
 			}

@@ -5,10 +5,12 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
-// Rules are all that an authorizer decides by.
+// Rules are all that an authorizer decides by, and the topics to which they apply.
 type Rules struct {
 	Policy acl.Policy
 	ACLs   *acl.Set
+	// Topics has all existing topics, or none. It matters only if HasMirror is true.
+	Topics []string
 }
 
 // With returns the rules after a change. It skips invalid bindings, which no broker stores.

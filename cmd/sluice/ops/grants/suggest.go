@@ -165,7 +165,7 @@ func (s *suggester) omission(row *uses.Row) Omission {
 		return Anonymous
 	case row.Denied:
 		return Attempted
-	case row.ClientID == uses.DetailsClientID:
+	case row.IsDetail():
 		return Detail
 	case hasLostName || row.Principal.IsZero():
 		return Forgotten
@@ -273,6 +273,8 @@ func (s *suggester) reviewFuture(b acl.Binding) (reasons []string) {
 	switch {
 	case slices.ContainsFunc(rows, func(row *uses.Row) bool { return s.forecasts[row] == mirrorReason }):
 		reasons = append(reasons, mirrorReason)
+	case readsTopic && slices.ContainsFunc(rows, func(row *uses.Row) bool { return s.forecasts[row] == peerReason }):
+		reasons = append(reasons, peerReason)
 	case readsTopic && !slices.ContainsFunc(rows, (*uses.Row).Records):
 		reasons = append(reasons, spareReason)
 	}
@@ -294,7 +296,7 @@ func (s *suggester) reviewFuture(b acl.Binding) (reasons []string) {
 }
 
 func isOwnTool(row *uses.Row) bool {
-	return row.Software == "sluice" || row.ClientID == uses.HTTPClientID || row.ClientID == uses.DetailsClientID
+	return row.Software == uses.OwnSoftware || row.ClientID == uses.HTTPClientID || row.OnlyLooks()
 }
 
 // mayBeForDetails reports whether the command line, the console or the HTTP API may have asked without the user's naming

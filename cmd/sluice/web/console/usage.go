@@ -26,19 +26,19 @@ func historyBlocks(r *request, q uses.Query) []block {
 	return listingBlocks(r, q, l, err)
 }
 
-// readPage reads the records of a topic's page. Those that appear without a search are a detail of the page, so that opening
+// readPage reads the records of a topic's page. Those that appear without a search are only a look, so that opening
 // it does not make the topic used.
 func (r *request) readPage(q browse.Query) (*browse.Page, error) {
 	if r.http.URL.RawQuery != "" {
 		return browse.Read(r.ctx, r.client, q)
 	}
 
-	details, err := r.client.With(kgo.ClientID(uses.DetailsClientID))
+	look, err := r.client.With(kgo.ClientID(uses.LookClientID))
 	if err != nil {
 		return nil, err
 	}
-	defer details.Close()
-	return browse.Read(r.ctx, details, q)
+	defer look.Close()
+	return browse.Read(r.ctx, look, q)
 }
 
 // listingBlocks shows the result of a query for the client history, filtered by the search box.

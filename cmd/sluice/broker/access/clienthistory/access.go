@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -18,20 +19,17 @@ func HTTPClient(a audit.Actor) uses.Client {
 	}
 }
 
-// withoutLook keeps a look at a topic from counting as its use.
-func withoutLook(who *uses.Client, what uses.Access) uses.Access {
-	if who.ClientID == uses.DetailsClientID {
-		what.TopicID = kafkaproto.TopicID{}
-	}
-	return what
+// isUse reports whether the row makes its topic used.
+func (r *row) isUse() bool {
+	return r.Records() && (r.Operation == acl.Write || !r.client.OnlyLooks())
 }
 
-// merged returns the client that stands for all clients of a user on a listener. Requests for details stay apart, because
-// they earn no ACL.
+// merged returns the client that stands for all clients of a user on a listener. Looks stay apart, because they are no use
+// of a topic.
 func merged(c uses.Client) uses.Client {
 	all := uses.Client{Principal: c.Principal, Listener: c.Listener, Anonymous: c.Anonymous, Cleartext: c.Cleartext, Merged: true}
-	if c.ClientID == uses.DetailsClientID {
-		all.ClientID = uses.DetailsClientID
+	if c.OnlyLooks() {
+		all.ClientID = c.ClientID
 	}
 	return all
 }

@@ -103,8 +103,7 @@ func (r *Recorder) load() uses.Gap {
 	}
 
 	for _, s := range rows {
-		what := withoutLook(&s.Client, s.Access)
-		r.add(r.clientOf(s.Client), &row{Access: what, firstMs: s.FirstMs, lastMs: s.LastMs, at: -s.IdleMs, bytes: s.Bytes})
+		r.add(r.clientOf(s.Client), &row{Access: s.Access, firstMs: s.FirstMs, lastMs: s.LastMs, at: -s.IdleMs, bytes: s.Bytes})
 	}
 	for _, t := range head.Topics {
 		r.coverage.topics[t.ID] = -t.KnownMs

@@ -120,10 +120,35 @@ func TestQueriesAndSavesCopyNoRows(t *testing.T) {
 	}
 }
 
-func TestLookIsNoUse(t *testing.T) {
-	r := newRig(t, MaxBytes)
-	r.Note(nil, user("a", uses.DetailsClientID), r.reading("orders"), 1)
-	if got := r.topic("orders"); got.LastMs != 0 || len(r.ask(uses.Query{Topic: "orders"}).Rows) > 0 {
+func TestLookIsListedButIsNoUse(t *testing.T) {
+	for _, c := range []struct {
+		clientID, software string
+		op                 acl.Operation
+		used               bool
+	}{
+		{uses.DetailsClientID, uses.OwnSoftware, acl.Read, false},
+		{uses.LookClientID, uses.OwnSoftware, acl.Read, false},
+		{uses.DetailsClientID, uses.OwnSoftware, acl.Write, true},
+		{uses.DetailsClientID, "librdkafka", acl.Read, true},
+	} {
+		who := *user("a", c.clientID)
+		who.Software = c.software
+		for _, who := range []uses.Client{who, merged(who)} {
+			r := newRig(t, MaxBytes)
+			what := r.reading("orders")
+			what.Operation = c.op
+			r.Note(nil, &who, what, 1)
+			if got, rows := r.topic("orders"), r.ask(uses.Query{Topic: "orders"}).Rows; (got.LastMs != 0) != c.used || len(rows) != 1 {
+				t.Errorf("%+v: got %+v and %+v", c, got, rows)
+			}
+		}
+	}
+}
+
+func TestHiddenViewKeepsItsSourceInDoubt(t *testing.T) {
+	all := []uses.Topic{{Name: "a"}, {Name: "secret-view", ViewOf: "a"}, {Name: "secret"}, {Name: "b", ViewOf: "secret"}}
+	got, hidden := visibleTopics(all, func(r acl.Resource) bool { return len(r.Name) == 1 })
+	if !hidden || len(got) != 2 || got[0].Job == "" || got[1] != (uses.Topic{Name: "b"}) {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -102,7 +102,6 @@ func (r *Recorder) Note(cache *Cache, who *uses.Client, what uses.Access, bytes 
 	if len(what.Resource.Name) > maxNameBytes {
 		what = unnamed(what)
 	}
-	what = withoutLook(who, what)
 
 	now := r.now()
 	if cache != nil {

@@ -1,6 +1,7 @@
 package clienthistory
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -38,7 +39,7 @@ func (r *Recorder) Report(q uses.Query, mayDescribe func(acl.Resource) bool) use
 
 	switch q.View {
 	case uses.ByTopic:
-		report.Topics = slices.DeleteFunc(r.topics(now, selected), func(t uses.Topic) bool { return !mayDescribe(acl.Topic(t.Name)) })
+		report.Topics, report.TopicsHidden = visibleTopics(r.topics(now, selected), mayDescribe)
 	case uses.ByClient:
 		report.Rows, report.Truncated = limitClients(r.clientRows(now, selected))
 	default:
@@ -60,6 +61,29 @@ func (r *Recorder) Report(q uses.Query, mayDescribe func(acl.Resource) bool) use
 	return report
 }
 
+// visibleTopics removes the names of the topics that the caller may not describe. It reuses the slice.
+func visibleTopics(all []uses.Topic, mayDescribe func(acl.Resource) bool) (visible []uses.Topic, anyHidden bool) {
+	hidden, hasHiddenView := make(map[string]bool), make(map[string]bool)
+	for _, t := range all {
+		if !mayDescribe(acl.Topic(t.Name)) {
+			hidden[t.Name] = true
+			hasHiddenView[t.ViewOf] = true
+		}
+	}
+
+	visible = slices.DeleteFunc(all, func(t uses.Topic) bool { return hidden[t.Name] })
+	for i := range visible {
+		t := &visible[i]
+		if hidden[t.ViewOf] {
+			t.ViewOf = ""
+		}
+		if hasHiddenView[t.Name] {
+			t.Job = cmp.Or(t.Job, "a group may need a view of it that you may not describe")
+		}
+	}
+	return visible, len(hidden) > 0
+}
+
 func (r *Recorder) selection(q uses.Query, now int64) func(*row) bool {
 	topics := make(map[kafkaproto.TopicID]bool)
 	img := r.o.Image()
@@ -76,9 +100,9 @@ func (r *Recorder) selection(q uses.Query, now int64) func(*row) bool {
 			return false
 		case q.Topic != "":
 			return topics[row.TopicID]
-		case q.View == uses.ByTopic && row.JoinsGroup():
-			return true
-		case q.View == uses.ByTopic || q.View == uses.ByRecords:
+		case q.View == uses.ByTopic:
+			return row.JoinsGroup() || row.isUse()
+		case q.View == uses.ByRecords:
 			return row.Records() && img.TopicByID(row.TopicID) != nil
 		}
 		return q.View == uses.ByClient || row.Operation != 0 || (q.Listings && row.ListsTopics())
@@ -113,7 +137,7 @@ func (r *row) export(now int64) uses.Row {
 }
 
 // groupsOfReaders returns the rows for the groups of the clients that read a topic or its views. A group's coordinator has
-// both, because members subscribe and commit there.
+// both, because members subscribe and commit there. A client may use some of these groups only for other topics.
 func (r *Recorder) groupsOfReaders(topic string, now int64) []uses.Row {
 	img := r.o.Image()
 	t := img.Topic(topic)
@@ -161,6 +185,9 @@ func (r *Recorder) topics(now int64, selected func(*row) bool) (all []uses.Topic
 			continue
 		}
 		topic := uses.Topic{Name: t.Name}
+		if source := img.TopicByID(t.ViewOf); source != nil {
+			topic.ViewOf = source.Name
+		}
 		if seen, known := r.coverage.topics[t.ID]; known {
 			topic.KnownMs = now - seen
 		}
