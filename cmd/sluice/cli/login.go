@@ -22,6 +22,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/kerberos"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/textfile"
@@ -177,9 +178,13 @@ func (e *env) logIn(ctx context.Context, opts []kgo.Opt, mechanisms []sasl.Mecha
 	ctx, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
 	var failures []string
-	for _, mechanism := range mechanisms {
+	for i, mechanism := range mechanisms {
 		candidate := append(slices.Clip(opts), kgo.SASL(mechanism))
-		cl, err := kgo.NewClient(append(slices.Clip(candidate), kgo.RequestTimeoutOverhead(e.requestOverhead()))...)
+		attempt := append(slices.Clip(candidate), kgo.RequestTimeoutOverhead(e.requestOverhead()))
+		if i < len(mechanisms)-1 {
+			attempt = append(attempt, kgo.SoftwareNameAndVersion(uses.OwnSoftware, softwareVersion(version())+uses.SearchSuffix))
+		}
+		cl, err := kgo.NewClient(attempt...)
 		if err != nil {
 			return nil, usagef("%w", err)
 		}

@@ -149,5 +149,10 @@ func TestSearchForAMechanismIsNoFailedLogin(t *testing.T) {
 
 		f.expectExit(exitDenied, "PLAIN is not enabled", "", "topic list --sasl-mechanism PLAIN")
 		f.expectExit(0, `"PLAIN" is not enabled`, "", "cluster clients")
+		f.expectExit(exitDenied, "SCRAM-SHA-256 is not enabled", "", "topic list --sasl-mechanism SCRAM-SHA-256")
+		f.expectExit(0, `"SCRAM-SHA-256" is not enabled`, "", "cluster clients")
+		if r := f.run("", "cluster", "usage"); r.code != 0 || strings.Contains(r.out, "searching") {
+			t.Errorf("the search is a client of its own: %+v", r)
+		}
 	})
 }

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/scramkey"
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 )
 
 // minReauthInterval is how often Kafka lets a connection re-authenticate.
@@ -42,7 +42,7 @@ func (b *Broker) selectMechanism(r *Request, resp *kmsg.SASLHandshakeResponse) {
 		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.Name)
 	}
 	switch i := slices.Index(resp.SupportedMechanisms, name); {
-	case i < 0 && triesAnotherMechanism(r, name, resp.SupportedMechanisms):
+	case i < 0 && triesAnotherMechanism(r):
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 		l.state = loginFailed
 		r.Conn.StopReading()
@@ -60,16 +60,10 @@ func (b *Broker) selectMechanism(r *Request, resp *kmsg.SASLHandshakeResponse) {
 	}
 }
 
-// triesAnotherMechanism reports whether the sluice command is searching for the mechanism of a password, and will find one.
-// It tries SCRAM-SHA-256, SCRAM-SHA-512 and, with TLS, PLAIN. The rejected handshake has no credentials, so it is no failed login.
-func triesAnotherMechanism(r *Request, rejected string, enabled []string) bool {
-	isCommand := unnull(r.Info().activity.software.Load()) == "sluice"
-	if !isCommand || r.Info().login.state != awaitHandshake {
-		return false
-	}
-
-	findsScram := rejected == scramkey.SHA256 && slices.Contains(enabled, scramkey.SHA512)
-	isScram := rejected == scramkey.SHA256 || rejected == scramkey.SHA512
-	findsPlain := isScram && r.Conn.Listener().UsesTLS() && slices.Contains(enabled, authn.Plain)
-	return findsScram || findsPlain
+// triesAnotherMechanism reports whether the sluice command says that it is searching for the mechanism of a password. The
+// rejected handshake has no credentials, so it is no failed login. The last attempt of a search does not say so.
+func triesAnotherMechanism(r *Request) bool {
+	info := r.Info()
+	isSearching := info.SoftwareName == uses.OwnSoftware && strings.HasSuffix(info.SoftwareVersion, uses.SearchSuffix)
+	return isSearching && info.login.state == awaitHandshake
 }

@@ -3,10 +3,12 @@ package api
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
@@ -34,7 +36,7 @@ func (b *Broker) apiVersions(r *Request) {
 		info.SoftwareVersion = req.ClientSoftwareVersion
 		// The first request is the library's own. An application that asks again can make up a name.
 		info.activity.software.CompareAndSwap(nil, new(info.SoftwareName))
-		info.activity.softwareVersion.CompareAndSwap(nil, new(info.SoftwareVersion))
+		info.activity.softwareVersion.CompareAndSwap(nil, new(strings.TrimSuffix(info.SoftwareVersion, uses.SearchSuffix)))
 	}
 	if r.Version >= 5 {
 		if code := b.wrongCluster(req); code != 0 {
