@@ -12,7 +12,7 @@ type brokers struct {
 	up       map[kafkaproto.NodeID]bool
 	full     map[kafkaproto.NodeID]bool // whose disk has no room for records
 	stalled  map[kafkaproto.NodeID]bool // down because of their disks
-	refusing []kafkaproto.NodeID        // which serve no ordinary client
+	refusing []kafkaproto.NodeID        // which may serve no ordinary client
 	sessions map[kafkaproto.NodeID]uint64
 	table    LeaderTable
 }

@@ -64,6 +64,25 @@ func (j *rejoining) noteSlow(n kafkaproto.NodeID) {
 	j.beginLocked(n).slow = true
 }
 
+// isSlow reports whether a broker's heartbeats have declined leadership lately.
+func (j *rejoining) isSlow(n kafkaproto.NodeID) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	i := j.indexLocked(n)
+	return i >= 0 && j.all[i].slow
+}
+
+// forgetSlow leaves a broker the short wait of one that has come back. If its disk is slow, its next heartbeat says so.
+func (j *rejoining) forgetSlow(n kafkaproto.NodeID) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	if i := j.indexLocked(n); i >= 0 {
+		j.all[i].slow = false
+	}
+}
+
 func (j *rejoining) beginLocked(n kafkaproto.NodeID) *rejoin {
 	if i := j.indexLocked(n); i >= 0 {
 		j.all[i].age, j.all[i].calm = 0, 0

@@ -34,7 +34,7 @@ func (r *replicated) setLeftSlowDisk(left bool) {
 	r.leftSlowDisk.Store(left && !r.managed && slices.Index(*r.voters.Load(), r.e.self) == 0)
 }
 
-// BrokerSlow reports that DiskSlow is true on another broker. Each of its heartbeats repeats that.
+// BrokerSlow reports that DeclinesLeadership is true on another broker. Each of its heartbeats repeats that.
 func (e *Engine) BrokerSlow(n kafkaproto.NodeID) { e.rejoining.noteSlow(n) }
 
 func (e *Engine) noteSlowDisk() {

@@ -60,6 +60,9 @@ func (f *fabric) transfers(n kafkaproto.NodeID, reason leadership.Reason) uint64
 func (s *succession) refuse(n kafkaproto.NodeID) {
 	s.refusing = append(s.refusing, n)
 	s.e.SetRefusing(s.refusing)
+	if n != s.e.self {
+		s.e.BrokerSlow(n)
+	}
 }
 
 // slowDown makes each sync of a broker take a second.
@@ -239,7 +242,9 @@ func TestFailedReturnWaitsBeforeItsRetry(t *testing.T) {
 // The partition is idle throughout, so each change must wake it.
 func TestRefusingLeaderStaysUntilAnotherBrokerServes(t *testing.T) {
 	withSuccession(t, func(s *succession) {
-		s.e.SetRefusing([]kafkaproto.NodeID{1, 2, 3})
+		s.refuse(3)
+		s.refuse(2)
+		s.refuse(1)
 		s.expect(0)
 
 		s.e.SetStopping([]kafkaproto.NodeID{3})
@@ -248,6 +253,14 @@ func TestRefusingLeaderStaysUntilAnotherBrokerServes(t *testing.T) {
 
 		s.e.SetStopping(nil)
 		s.expect(3)
+	})
+}
+
+func TestBrokerThatDoesNotDeclineLeadershipGetsIt(t *testing.T) {
+	withSuccession(t, func(s *succession) {
+		s.e.SetRefusing([]kafkaproto.NodeID{2, 3})
+		causes["preferred"].begin(s)
+		s.expect(2)
 	})
 }
 

@@ -175,7 +175,7 @@ func (m *Machine) DiskWorked(at time.Time) {
 // DiskFull tells whether the disk has room for records. Peers hear of it with the next beat.
 func (m *Machine) DiskFull(full bool) { m.full = full }
 
-// DiskSlow sets whether the next beats report that this broker gives up leadership because of a slow disk.
+// DiskSlow sets whether the next beats report that this broker gives up leadership, as it does with a slow disk.
 func (m *Machine) DiskSlow(slow bool) { m.slow = slow }
 
 // DiskSpace sets the free space that the next beats report. It is not reported without a reserve.

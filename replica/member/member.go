@@ -230,7 +230,7 @@ func (m *Member) advance() {
 	m.with(func(l *liveness.Machine) {
 		m.creditRounds(l)
 		l.DiskFull(full)
-		l.DiskSlow(m.engine.DiskSlow())
+		l.DiskSlow(m.engine.DeclinesLeadership())
 		l.DiskSpace(liveness.Space{Free: free, Reserve: reserve})
 		l.Advance(m.o.Clock.Now())
 		m.compareClocks()

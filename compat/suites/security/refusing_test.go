@@ -120,5 +120,30 @@ func TestBrokerThatServesItsClientsStaysReady(t *testing.T) {
 		enforcing.Restart()
 		s.Responds(s.Brokers[2].HTTP(), "/readyz", http.StatusServiceUnavailable, "[-] authorizer")
 		s.Responds(empty.HTTP(), "/readyz", http.StatusOK, "")
+		awaitLeaders(site.Of(t, empty), 1, 2)
+
+		enforcing.Override(emptyAuthorizer)
+		enforcing.Restart()
+		awaitLeaders(site.Of(t, empty), 1, 2)
+	})
+}
+
+func TestRollThatTurnsTheAuthorizerOffKeepsTheLeaders(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 3, secretFile(t, "only"), withAuthorizer, "super.users=User:admin", "sasl.enabled.mechanisms=SCRAM-SHA-256",
+			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+			"sluice.bootstrap.scram=SCRAM-SHA-256=[name=admin,password=admin-pass]")
+		admin := s.With("--user=admin", "--password-file="+tlsFile(t, "admin-pass"), "--sasl-mechanism=SCRAM-SHA-256")
+		admin.Await("admin", "user list")
+		admin.Sluice("topic create orders -p 6 -r 3")
+		admin.Sluice("acl create --principal shop --producer --topic orders")
+		s.ClientOpts = append(s.ClientOpts, kgo.SASL(scram.Auth{User: "admin", Pass: "admin-pass"}.AsSha256Mechanism()))
+
+		for _, b := range s.Brokers {
+			b.Override(emptyAuthorizer)
+			b.Restart()
+			s.Responds(b.HTTP(), "/readyz", http.StatusOK, "")
+			awaitLeaders(s, 1, 2, 3)
+		}
 	})
 }

@@ -55,8 +55,8 @@ func (n Nodes) RefusesClients() bool {
 	return n.Unenforced() && !n.Static.IsDedicatedController() && !n.hasOnlySuperUsers(n.Image.Node(n.Self))
 }
 
-// Refusing returns the brokers that should lead no partition, because another node enforces the ACLs and they may refuse
-// their clients. A registration does not tell a missing setting from an empty one, so another broker counts with either.
+// Refusing returns this broker if it refuses its clients, and the others that may. A registration does not tell a missing
+// setting from an empty one, so only another broker's heartbeats confirm it.
 func (n Nodes) Refusing() []kafkaproto.NodeID {
 	if n.Image.ACLs().Len() == 0 {
 		return nil
@@ -65,7 +65,8 @@ func (n Nodes) Refusing() []kafkaproto.NodeID {
 	var refusing []kafkaproto.NodeID
 	for _, node := range n.Image.Nodes() {
 		there := Nodes{Image: n.Image, Self: node.ID}
-		mayRefuse := node.IsBroker() && node.Authorizer == nil && there.enforcer() != nil && !there.hasOnlySuperUsers(node)
+		isMixed := there.enforcer() != nil || n.Unenforced()
+		mayRefuse := node.IsBroker() && node.Authorizer == nil && isMixed && !there.hasOnlySuperUsers(node)
 		if mayRefuse && (node.ID != n.Self || n.Unenforced()) {
 			refusing = append(refusing, node.ID)
 		}
