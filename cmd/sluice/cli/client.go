@@ -208,6 +208,7 @@ func (e *env) requestOverhead() time.Duration {
 // probe tries the seeds in turn. It returns a connection to the first that accepts, and its index.
 func (d *dialer) probe(ctx context.Context) (net.Conn, int, error) {
 	var errs, handshakes []string
+	rejected := false
 	for i, addr := range d.seeds {
 		conn, took, err := d.openTimed(ctx, addr)
 		if err == nil {
@@ -220,10 +221,11 @@ func (d *dialer) probe(ctx context.Context) (net.Conn, int, error) {
 		errs = append(errs, fmt.Sprintf("%s: %s", addr, why(err)))
 		if errors.Is(err, errHandshake) {
 			handshakes = append(handshakes, errs[len(errs)-1])
+			rejected = rejected || isTLSRejection(err)
 		}
 	}
 	if len(handshakes) > 0 {
-		return nil, 0, failf(exitUnreachable, "%w with %s", errHandshake, strings.Join(handshakes, "; "))
+		return nil, 0, &exitError{code: exitUnreachable, err: &handshakeError{attempts: strings.Join(handshakes, "; "), rejected: rejected}}
 	}
 	return nil, 0, &exitError{code: exitUnreachable, err: &noBrokerError{attempts: strings.Join(errs, "; ")}}
 }

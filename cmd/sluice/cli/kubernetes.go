@@ -121,12 +121,12 @@ func (e *env) checkNoBrokerIsLeftOut(r *kube.Roll) error {
 		v, err = viewCluster(ctx, c)
 		return err
 	})
-	if errors.Is(err, kube.ErrRefused) {
-		return refusalAsConflict(err)
-	}
-	if err != nil {
+	if _, rejected := errors.AsType[hookRejectedError](err); rejected {
 		e.warn("failed to check that every broker has a pod: %v", err)
 		return nil
+	}
+	if err != nil {
+		return refusalAsConflict(err)
 	}
 
 	for _, b := range slices.Backward(v.Brokers) {
