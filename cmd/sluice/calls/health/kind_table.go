@@ -218,7 +218,7 @@ var sections = []struct {
 			Remedy: "Run `sluice remote verify`, and restore the object or trim its records."},
 		{Name: "remote_expiring", Severity: Error, Readers: Administrators, Page: "backup-and-migration/tiering",
 			Cause:  "A lifecycle rule will delete objects before their retention ends.",
-			Remedy: "Remove the rule, or shorten `retention.ms`. Earlier objects may be gone, which `sluice remote verify` shows."},
+			Remedy: "Remove the rule, or shorten `retention.ms` if `cleanup.policy` includes `delete`. Earlier objects may be gone, which `sluice remote verify` shows."},
 		{Name: "remote_purge_failing", Severity: Warning, Readers: Administrators, Page: "backup-and-migration/tiering",
 			Cause:  "The store refuses to delete objects of a deleted topic, or under `transit/`.",
 			Remedy: "Allow deletions, and remove holds, locks and snapshots."},

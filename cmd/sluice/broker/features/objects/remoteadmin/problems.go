@@ -77,7 +77,7 @@ func partitionProblems(all []tiering.Status, late time.Duration) (problems []hea
 			"put the object back, or delete the records up to its end; sluice remote verify lists the offsets of each bad object",
 			func(p *tiering.Status) string { return wording.SomeOf(p.BadObjects) }},
 		{"remote_expiring", "with objects that the bucket will delete before their retention ends",
-			"remove the lifecycle rule or limit it to noncurrent versions, or shorten retention.ms",
+			"remove the lifecycle rule or limit it to noncurrent versions; a shorter retention.ms helps only if cleanup.policy includes delete",
 			func(p *tiering.Status) string { return onlyIf(p.Expiry.Announced(), p.Expiry.Describe("one of them")) }},
 		{"remote_stopped", "with stopped uploads",
 			"correct the cause, or discard the objects with remote.storage.enable=false and remote.log.delete.on.disable=true",

@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -48,11 +49,19 @@ func (p *partition) watchedObject() watchedObject {
 	return p.watched
 }
 
-// watchWritten takes the announcement for an object that this leader has written.
+// watchWritten takes the announcement for an object that this leader has written. A new rule may cover the others too.
 func (p *partition) watchWritten(o bucket.Object, expiry bucket.Expiry) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
-	p.watched = watchedObject{object: o, expiry: expiry, due: p.s.o.Clock.Steady() + expiryReadEvery}
+
+	now := p.s.o.Clock.Steady()
+	if expiry.Announced() && !p.s.seenRules[expiry.Rule] {
+		p.s.seenRules[expiry.Rule] = true
+		for _, other := range p.s.all {
+			other.watched.due = now
+		}
+	}
+	p.watched = watchedObject{object: o, expiry: expiry, due: now + expiryReadEvery}
 }
 
 // watchListed changes to the newest object of a manifest, unless that lists the watched one.
@@ -92,21 +101,25 @@ func (s *Service) readExpiries(ctx context.Context) time.Duration {
 		if !isDue && !mayBeCleared {
 			continue
 		}
-		if w = p.readExpiry(ctx, w); w.isEarly(l) {
+		if w, read := p.readExpiry(ctx, w); read && w.isEarly(l) {
 			standing[w.expiry.Rule] = true
 		}
 	}
 	return min(s.o.Config().UploadInterval, expiryRoundEvery)
 }
 
-// readExpiry keeps the announcement if the read fails, because the rule may have deleted the object.
-func (p *partition) readExpiry(ctx context.Context, w watchedObject) watchedObject {
+// readExpiry also reports whether the read has succeeded. An object that is gone announces nothing more, and asks for a
+// survey, which reports it and every other missing one. After another failure, the announcement stays.
+func (p *partition) readExpiry(ctx context.Context, w watchedObject) (watchedObject, bool) {
 	o := &p.s.o
 	ctx, done := task.WithTimeout(ctx, o.Clock, stallLimit)
 	defer done()
 
 	expiry, err := o.Lifecycle.ExpiryOf(ctx, p.key().DataKey(w.object.Name))
-	if err == nil {
+	isGone := errors.Is(err, bucket.ErrNotFound)
+	ruleEnded := err == nil && w.expiry.Announced() && !expiry.Announced()
+	formerRule := w.expiry.Rule
+	if err == nil || isGone {
 		w.expiry = expiry
 		w.due = o.Clock.Steady() + expiryReadEvery
 	} else {
@@ -116,8 +129,14 @@ func (p *partition) readExpiry(ctx context.Context, w watchedObject) watchedObje
 
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
+	if ruleEnded { // It is new if it comes back.
+		delete(p.s.seenRules, formerRule)
+	}
 	if p.watched.object.Name == w.object.Name {
 		p.watched = w
 	}
-	return w
+	if isGone {
+		p.wantsSurvey.Store(true)
+	}
+	return w, err == nil
 }

@@ -2,13 +2,17 @@ package tiering
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remotetest"
+	"github.com/sluicelog/sluice/replica/engine"
 )
 
 const day = 24 * time.Hour
@@ -38,6 +42,9 @@ func (b *ruledBucket) Put(ctx context.Context, key string, body bucket.Body) err
 
 func (b *ruledBucket) ExpiryOf(_ context.Context, key string) (bucket.Expiry, error) {
 	b.reads.Add(1)
+	if _, exists := b.Object(key); !exists {
+		return bucket.Expiry{}, bucket.ErrNotFound
+	}
 	return b.expiry(key), nil
 }
 
@@ -118,6 +125,78 @@ func TestOneReadStandsForARule(t *testing.T) {
 			if s.Expiry.Announced() {
 				t.Errorf("without the rule: %+v", s)
 			}
+		}
+	})
+}
+
+func (r *rig) countExpiring() (n int) {
+	for _, s := range r.service.Statuses() {
+		if s.Expiry.Announced() {
+			n++
+		}
+	}
+	return n
+}
+
+func TestObjectThatARuleHasDeletedIsBadAndNotExpiring(t *testing.T) {
+	withRule(t, func(r *rig) { r.partitions = 4 }, func(r *rig) {
+		first := r.service.all[0]
+		key := first.key().DataKey(first.watchedObject().object.Name)
+		r.bucket.SetObject(key, nil)
+		r.rules.days.Store(0)
+
+		r.await(3*interval, "the report or the repair of the object", func() bool {
+			s, _ := first.status()
+			return slices.Contains(s.BadObjects, key) || r.service.Counters().Repairs > 0
+		})
+		time.Sleep(2 * interval)
+		if n := r.countExpiring(); n != 0 {
+			t.Errorf("%d partitions are expiring without the rule", n)
+		}
+
+		before := r.rules.reads.Load()
+		time.Sleep(5 * interval)
+		if reads := r.rules.reads.Load() - before; reads != 0 {
+			t.Errorf("%d further reads", reads)
+		}
+	})
+}
+
+// writeOne appends a record to the first partition alone, and waits for its upload and a round of reads.
+func (r *rig) writeOne() {
+	b, now := batch.NewBuilder(batch.BuilderOptions{}), clock.Millis(time.Now())
+	b.Add(batch.Record{Value: []byte("v"), Timestamp: now})
+	built, err := b.Build()
+	r.must(err)
+	_, err = r.partition().Append(built, engine.AppendOptions{NowMs: now})
+	r.must(err)
+	time.Sleep(4 * interval)
+}
+
+func TestWriteShowsANewRuleToIdlePartitions(t *testing.T) {
+	withRule(t, func(r *rig) {
+		r.partitions = 4
+		r.rules.days.Store(0)
+	}, func(r *rig) {
+		for _, when := range []string{"a new rule", "a rule that is back"} {
+			r.rules.days.Store(30)
+			r.writeOne()
+			if n := r.countExpiring(); n != 4 {
+				t.Errorf("%s: %d of 4 partitions are expiring", when, n)
+			}
+
+			r.rules.days.Store(0)
+			time.Sleep(2 * interval)
+		}
+	})
+}
+
+func TestWriteUnderAKnownRuleCausesNoRead(t *testing.T) {
+	withRule(t, func(r *rig) { r.partitions, r.config.RetentionAge = 4, day }, func(r *rig) {
+		before := r.rules.reads.Load()
+		r.writeOne()
+		if reads := r.rules.reads.Load() - before; reads != 0 {
+			t.Errorf("%d reads", reads)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,6 +35,9 @@ type partition struct {
 	backlog measuredBacklog
 	// inspector is empty unless the partition has lost a manifest or an object.
 	inspector remote.Inspector
+
+	// wantsSurvey is set when the watched object is missing.
+	wantsSurvey atomic.Bool
 
 	// Service.mu guards the rest.
 	queued  [2]bool
@@ -94,6 +98,9 @@ func (p *partition) plan() (step, facts) {
 	}
 	if p.m.setReported(reported, &f); !p.m.head.unreadable && len(p.m.inventory.bad) == 0 {
 		p.inspector = remote.Inspector{Store: p.s.requests, Partition: p.key()}
+	}
+	if p.wantsSurvey.Swap(false) {
+		p.m.inventory.surveyAt = f.now
 	}
 	next := p.m.next(&f)
 	p.engine.Log().DoubtRemote(p.m.doubts(&f))

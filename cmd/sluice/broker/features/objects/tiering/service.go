@@ -78,6 +78,8 @@ type Service struct {
 	all    []*partition // only poll removes from it
 	byID   map[kafkaproto.PartitionID]*partition
 	lanes  [2]lane
+	// seenRules has the lifecycle rules that writes have announced.
+	seenRules map[string]bool
 }
 
 // lane is a queue of partitions with a due step, and its workers.
@@ -99,7 +101,7 @@ func laneOf(s step) int {
 func New(o Options) *Service {
 	s := &Service{
 		o: o, tasks: task.NewGroup(o.Clock, o.Scheduler), random: newRandom(o.Random), byID: map[kafkaproto.PartitionID]*partition{},
-		lanes: [2]lane{storeLane: {limit: storeWorkers}, markLane: {limit: markWorkers}},
+		lanes: [2]lane{storeLane: {limit: storeWorkers}, markLane: {limit: markWorkers}}, seenRules: map[string]bool{},
 	}
 	s.wake = s.tasks.Loop(s.poll)
 	s.requests = newRequests(o.Store, o.Clock, o.Config)
