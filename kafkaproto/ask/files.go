@@ -46,6 +46,8 @@ type FileResult struct {
 	Stopped []int32 `json:"stopped,omitempty"`
 	// KeepsDeleted names the bucket's feature that keeps the data of deleted objects, if the topic has had objects there.
 	KeepsDeleted string `json:"keeps_deleted,omitempty"`
+	// KeepsUnknown is the error that has kept the broker from finding that out.
+	KeepsUnknown string `json:"keeps_unknown,omitempty"`
 	// KeySchemas has the schemas that the keys of values name, at most MaxKeySchemas. PlainKeys is true if a key names none.
 	KeySchemas []KeySchema `json:"key_schemas,omitempty"`
 	PlainKeys  bool        `json:"plain_keys,omitempty"`

@@ -48,7 +48,7 @@ Write a key that has a schema as consume prints it.
 one is, and with 6 if a place could not be searched. --wait repeats the check until none is left, until someone
 must act, or until an explicit --timeout.
 Old versions of objects are not searched, so a bucket with versioning or soft delete also gives 6, if the topic has
-had objects in it. --accept-old-versions leaves those to the bucket's own rules.`,
+had objects in it. So does one whose settings are unknown. --accept-old-versions leaves them to the bucket's own rules.`,
 		Example: `  sluice topic erase profiles ada bob           # prompts for confirmation
   sluice topic erase profiles ada bob --check   # where are the values still stored?
   sluice topic erase profiles ada --yes --wait`,
@@ -72,7 +72,7 @@ had objects in it. --accept-old-versions leaves those to the bucket's own rules.
 	f := cmd.Flags()
 	f.BoolVar(&o.check, "check", false, "write nothing; report where values are still stored and when they will be gone")
 	f.BoolVar(&o.wait, "wait", false, "wait until no value is stored")
-	f.BoolVar(&o.acceptOldVersions, "accept-old-versions", false, "pass the check although the bucket keeps old versions of objects")
+	f.BoolVar(&o.acceptOldVersions, "accept-old-versions", false, "pass the check although the bucket may keep old versions of objects")
 	f.StringVar(&o.keyFormat, "key-format", "text", "encoding of KEY: text, hex, base64, int32 or int64")
 	f.BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the effect without changing anything")
@@ -164,8 +164,8 @@ func (e *env) reportErasure(check *erasure.Check, o *topicErase, remnants []eras
 	case len(remnants) > 0:
 		return failf(exitUnreachable, "the erasure cannot be confirmed, because some places could not be searched")
 	case kept && !o.acceptOldVersions:
-		return failf(exitUnreachable, "the erasure cannot be confirmed, because the bucket keeps old versions of objects; no value is stored elsewhere. "+
-			"Once a rule of the bucket expires those versions, or if they may stay, add --accept-old-versions")
+		return failf(exitUnreachable, "the erasure cannot be confirmed, because old versions of objects are not searched; no value is stored elsewhere. "+
+			"If the bucket keeps none, a rule has expired them, or they may stay, add --accept-old-versions")
 	}
 
 	exception := ""

@@ -13,6 +13,8 @@ import (
 func TestBucketSettingsOnBinary(t *testing.T) {
 	t.Parallel()
 	server := seaweed.StartMinIO(t)
+	t.Run("unknown versioning", func(t *testing.T) { eraseWithUnknownVersioning(t, server) })
+
 	web := cluster.FreeAddress(t)
 	settings := append(server.LeastSettings("p"), "log.cleaner.backoff.ms=200", "sluice.wal.max.bytes=0", "sluice.http.listeners="+web)
 	r := startOn(t, 1, "", settings...)
@@ -40,6 +42,19 @@ func TestBucketSettingsOnBinary(t *testing.T) {
 	r.Expect(4, "the bucket is full", "remote prune --topic-id=BwAAAAAAAAAAAAAAAAAAAA --yes")
 	server.SetQuota(0)
 	cleared()
+}
+
+// eraseWithUnknownVersioning has keys that may neither read the bucket's versioning, nor write the object that would show it.
+func eraseWithUnknownVersioning(t *testing.T, server *seaweed.MinIO) {
+	t.Helper()
+	r := startOn(t, 1, "", server.LeastSettings("other", "*deletion-*")...)
+	r.Sluice("topic create people -p 1 -c remote.storage.enable=true -c cleanup.policy=compact -c max.compaction.lag.ms=1000")
+	r.Sluice("produce people -K:", "bob:b")
+	r.awaitUploadedTo("people", 1)
+
+	r.Expect(6, "(?s)it is unknown whether the bucket keeps them.*--accept-old-versions", "topic erase people ada --check")
+	r.Expect(0, "except perhaps in old versions", "topic erase people ada --check --accept-old-versions")
+	r.Expect(1, "not complete", "topic erase people bob --check --accept-old-versions")
 }
 
 func expireTopics(r *rig, server *seaweed.MinIO, web string) {

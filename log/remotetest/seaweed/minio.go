@@ -110,11 +110,17 @@ func (m *MinIO) SetQuota(bytes int) {
 	}
 }
 
-// LeastSettings is Settings with keys that have only the four permissions of the manual.
-func (m *MinIO) LeastSettings(prefix string) []string {
+// LeastSettings is Settings with keys that have only the four permissions of the manual. They may not write the
+// objects that match one of the patterns in readOnly.
+func (m *MinIO) LeastSettings(prefix string, readOnly ...string) []string {
 	m.t.Helper()
-	const policy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Resource":["arn:aws:s3:::*"],` +
-		`"Action":["s3:ListBucket","s3:GetObject","s3:PutObject","s3:DeleteObject"]}]}`
+	policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Resource":["arn:aws:s3:::*"],` +
+		`"Action":["s3:ListBucket","s3:GetObject","s3:PutObject","s3:DeleteObject"]}`
+	for _, pattern := range readOnly {
+		policy += fmt.Sprintf(`,{"Effect":"Deny","Resource":["arn:aws:s3:::%s/%s"],"Action":["s3:PutObject"]}`, Bucket, pattern)
+	}
+	policy += "]}"
+
 	role, err := credentials.NewSTSAssumeRole(m.Endpoint, credentials.STSAssumeRoleOptions{AccessKey: KeyID, SecretKey: Secret, Policy: policy})
 	m.must(err)
 	keys, err := role.GetWithContext(&credentials.CredContext{Client: http.DefaultClient})

@@ -48,15 +48,21 @@ type Check struct {
 	cleared map[int32]kafkaproto.Offset
 	// keepsDeleted outlasts a run, because the objects that were the reason to report it may have been deleted since.
 	keepsDeleted string
+	// keepsUnknown is why a broker could not find that out.
+	keepsUnknown string
 }
 
-// OldVersions returns the place that no run searches, if the topic has had objects in a bucket that keeps deleted data.
-// Its partition is -1, which stands for all.
+// OldVersions returns the place that no run searches, if the topic has had objects in a bucket that keeps deleted data,
+// or of which that is unknown. Its partition is -1, which stands for all.
 func (c *Check) OldVersions() (place Remnant, exists bool) {
-	return Remnant{
-		Key: -1, Partition: -1, Place: "old versions of objects", NeedsAction: true,
-		Note: "the bucket has " + c.keepsDeleted + ", so it can keep the values after their objects are deleted",
-	}, c.keepsDeleted != ""
+	place = Remnant{Key: -1, Partition: -1, Place: "old versions of objects", NeedsAction: true}
+	switch {
+	case c.keepsDeleted != "":
+		place.Note = "the bucket has " + c.keepsDeleted + ", so it can keep the values after their objects are deleted"
+	case c.keepsUnknown != "":
+		place.Note = "it is unknown whether the bucket keeps them: " + c.keepsUnknown
+	}
+	return place, place.Note != ""
 }
 
 // Run returns no remnant and no error only if every broker and the bucket were searched.

@@ -152,6 +152,7 @@ func (c *Check) merge(ctx context.Context, s *survey, broker int32, result *ask.
 	}
 
 	c.keepsDeleted = cmp.Or(result.KeepsDeleted, c.keepsDeleted)
+	c.keepsUnknown = cmp.Or(result.KeepsUnknown, c.keepsUnknown)
 	s.stopped = append(s.stopped, result.Stopped...)
 	if c.Keys.mapper != nil {
 		c.Keys.mapper.Observe(ctx, result.KeySchemas, result.PlainKeys)
@@ -206,6 +207,7 @@ func appendPage(all, page *ask.FileResult, first int) {
 	all.Broker = page.Broker
 	all.SetAside = page.SetAside
 	all.KeepsDeleted = cmp.Or(page.KeepsDeleted, all.KeepsDeleted)
+	all.KeepsUnknown = cmp.Or(page.KeepsUnknown, all.KeepsUnknown)
 	all.Leads = append(all.Leads, page.Leads...)
 	all.Stopped = append(all.Stopped, page.Stopped...)
 	all.KeySchemas = append(all.KeySchemas, page.KeySchemas...)

@@ -80,7 +80,7 @@ func (p *page) searchPartitionObjects(ctx context.Context, partition int32) erro
 	}
 
 	if len(items) > 0 { // A manifest stays after the last data object, and after the end of tiering.
-		p.hadObjects = partition
+		p.hadObjects = true
 	}
 
 	// A leader sweeps once in each delay. Its successor lists the partition within an upload interval.
@@ -117,7 +117,7 @@ func (p *page) searchPartitionObjects(ctx context.Context, partition int32) erro
 
 // noteKeptData reports whether the bucket keeps the old versions of the topic's objects, which no search covers (E7).
 func (p *page) noteKeptData(ctx context.Context) {
-	if p.Lifecycle == nil || p.hadObjects < 0 {
+	if p.Lifecycle == nil || !p.hadObjects {
 		return
 	}
 	ctx, done := task.WithTimeout(ctx, p.env.Clock, keptDataTimeout)
@@ -126,7 +126,7 @@ func (p *page) noteKeptData(ctx context.Context) {
 	var err error
 	p.result.KeepsDeleted, err = p.Lifecycle.KeepsDeleted(ctx)
 	if err != nil {
-		p.doubt(p.hadObjects, inBucket, "it may keep old versions: "+err.Error())
+		p.result.KeepsUnknown = err.Error()
 	}
 }
 
@@ -173,7 +173,7 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 
 		related := owner != "" && (p.isRelated(owner) || p.isRelated(names.Origins(o.where.Topic)...))
 		if related {
-			p.hadObjects = 0
+			p.hadObjects = true
 		}
 
 		switch {

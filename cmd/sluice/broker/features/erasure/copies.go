@@ -84,7 +84,7 @@ func (p *page) searchCopy(ctx context.Context, o object) bool {
 		return true
 	}
 
-	p.hadObjects = 0
+	p.hadObjects = true
 	place := inCopy
 	if p.isOrigin(t) {
 		place = inOrigin

@@ -67,8 +67,8 @@ type page struct {
 	last      string // the cursor of the latest step
 	result    ask.FileResult
 	spellings spellings
-	// hadObjects is a partition for which this page has seen objects that may have had the topic's records, or -1.
-	hadObjects int32
+	// hadObjects is true if this page has seen objects that may have had the topic's records.
+	hadObjects bool
 }
 
 // Search returns one page of findings.
@@ -87,7 +87,6 @@ func (f *Files) Search(ctx context.Context, s Search) (*ask.FileResult, error) {
 		return nil, err
 	}
 	p.newest = make(map[partitionKey]int)
-	p.hadObjects = -1
 	p.result.SetAside = true
 	p.settings = p.topic.Settings(f.env.Config)
 	p.result.Broker, p.result.Compacted = f.env.Peers.Self(), p.settings.Compact
