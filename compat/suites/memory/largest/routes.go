@@ -78,6 +78,7 @@ var Routes = map[string]Route{
 	"/brokers": {}, "/brokers/settings": gets("/brokers/settings?name=1"), "/clients": {}, "/topics-unused": {},
 	"/security": {}, "/security/acls": {}, "/security/explain": {}, "/security/quotas": {}, "/security/authors": {},
 	"/security/blocked": {}, "/security/block": takesForm, "/security/unblock": takesForm,
+	"/security/limits": {}, "/security/limits/edit": takesForm,
 	"/docs": gets("/docs?q=the"), "/docs/{page...}": gets("/docs/reference/settings"),
 
 	"/topics/{topic}/produce": takesLargeForm, "POST /topics/{topic}/tail": takesLargeForm, "/topics/{topic}/purge": takesLargeForm,

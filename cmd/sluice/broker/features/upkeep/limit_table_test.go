@@ -72,7 +72,7 @@ var unwatched = map[string][]string{
 	},
 	"the broker replaces or omits entries, and rejects nothing": {
 		"audit.log.max", "pending.members", "http.max.connections", "max.open.files", "wal.max.bytes", "index.size.max",
-		"cache.slots", "between.snapshots", "^Issued member ids", "^Topic deletions", "^Partitions with",
+		"cache.slots", "between.snapshots", "^Issued member ids", "^Topic deletions", "^Partitions with", "^Offsets with",
 	},
 }
 
