@@ -60,8 +60,8 @@ func (e *env) warnOfPlacement(placement *partitioning.Placement, topic string, o
 			return r, err
 		}
 
-		found := placement.Check(e.ctx, &kgo.Record{Key: r.Key, Value: r.Value, Partition: -1})
-		if found.Text != "" && !found.Unchecked { // The check after the produce reports tombstones that it cannot look up.
+		found := placement.CheckSuspect(e.ctx, &kgo.Record{Key: r.Key, Value: r.Value, Partition: -1})
+		if found.Text != "" { // The check after the produce covers the other tombstones.
 			warned = true
 			e.warn("%s", found.Warning(partitionerRemedy))
 		}

@@ -129,6 +129,18 @@ func (pl *Placement) Check(ctx context.Context, r *kgo.Record) Finding {
 	return pl.missed(r, live)
 }
 
+// CheckSuspect is Check for steady writes. It looks a tombstone up only if the sample has misplaced keys, and reports no
+// key that it could not look up.
+func (pl *Placement) CheckSuspect(ctx context.Context, r *kgo.Record) Finding {
+	if r.Key == nil || pl.Sampled(ctx) == (Finding{}) {
+		return Finding{}
+	}
+	if found := pl.Check(ctx, r); !found.Unchecked {
+		return found
+	}
+	return Finding{}
+}
+
 // missed reports the partitions in which a key keeps a value after a record.
 func (pl *Placement) missed(r *kgo.Record, live []int32) Finding {
 	target := r.Partition
@@ -226,6 +238,17 @@ func (pl *Placement) misplaced(p Partitioner) (n int) {
 
 // Judge returns the first Finding of Placement.Check for records of one topic.
 func (p Partitioner) Judge(ctx context.Context, c *ops.Client, all ...*kgo.Record) (Finding, error) {
+	return p.judge(ctx, c, (*Placement).Check, all)
+}
+
+// JudgeSuspects is Judge with Placement.CheckSuspect.
+func (p Partitioner) JudgeSuspects(ctx context.Context, c *ops.Client, all ...*kgo.Record) (Finding, error) {
+	return p.judge(ctx, c, (*Placement).CheckSuspect, all)
+}
+
+type recordCheck func(*Placement, context.Context, *kgo.Record) Finding
+
+func (p Partitioner) judge(ctx context.Context, c *ops.Client, check recordCheck, all []*kgo.Record) (Finding, error) {
 	if len(all) == 0 {
 		return Finding{}, nil
 	}
@@ -236,7 +259,7 @@ func (p Partitioner) Judge(ctx context.Context, c *ops.Client, all ...*kgo.Recor
 	defer pl.Close()
 
 	for _, r := range all {
-		if found := pl.Check(ctx, r); found.Text != "" {
+		if found := check(pl, ctx, r); found.Text != "" {
 			return found, nil
 		}
 	}

@@ -119,7 +119,11 @@ func (r *Request) place(ctx context.Context, c *ops.Client, name string, all []*
 	checked := slices.DeleteFunc(slices.Clone(all), func(rec *kgo.Record) bool {
 		return !partitioning.ByKey(rec) || rec.Value != nil && !r.dryRun
 	})
-	found, err := partitioner.Judge(ctx, c, checked...)
+	judge := partitioner.JudgeSuspects
+	if r.dryRun {
+		judge = partitioner.Judge
+	}
+	found, err := judge(ctx, c, checked...)
 	if err != nil {
 		return err
 	}
