@@ -44,6 +44,9 @@ func (e *env) aclDeleteCommand() *cobra.Command {
 				}
 				e.warnOfDenials(access.WouldDenyWithin(ctx, c.service(), since, nil, found))
 				e.warnOfStops(ctx, c, found, nil)
+				if len(found) > aclDeleteBatch {
+					found = access.SortedForDeletion(ctx, c.service(), found)
+				}
 				if ok, err := e.confirm("delete", what, yes, dryRun); !ok {
 					return err
 				}

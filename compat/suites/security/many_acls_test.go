@@ -20,8 +20,8 @@ func TestMoreACLsThanOneRequestTakes(t *testing.T) {
 		file += "- {principal: ANONYMOUS, cluster: true, operations: All}\n"
 
 		s.Expect(0, "applied 10,?007 changes", "apply -f "+tlsFile(t, file))
-		s.Sluice("acl delete --principal other --yes")
-		if left := s.Sluice("acl list"); strings.Contains(left, "other") {
+		s.Sluice("acl delete --host * --yes") // The caller's own ACL must go last.
+		if left := s.Sluice("acl list"); strings.Contains(left, "User:") {
 			t.Errorf("ACLs remain: %.300s", left)
 		}
 	})

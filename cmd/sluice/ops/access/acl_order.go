@@ -19,6 +19,18 @@ func inSafeOrder(ctx context.Context, c *ops.Client, bindings []acl.Binding) [][
 		return [][]acl.Binding{bindings}
 	}
 
+	return slices.Collect(slices.Chunk(sortedForCreation(bindings, callerNames(ctx, c)), aclsPerRequest))
+}
+
+// SortedForDeletion orders ACLs for a caller that deletes them in parts of its own.
+func SortedForDeletion(ctx context.Context, c *ops.Client, bindings []acl.Binding) []acl.Binding {
+	sorted := sortedForCreation(bindings, callerNames(ctx, c))
+	slices.Reverse(sorted)
+	return sorted
+}
+
+// callerNames returns the client's principal, and those of its groups.
+func callerNames(ctx context.Context, c *ops.Client) []string {
 	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 	caller, _ := Explain(ctx, c, "", "", acl.Alter, acl.Cluster()) // Kafka does not name the caller, so the Denies come first.
@@ -26,7 +38,7 @@ func inSafeOrder(ctx context.Context, c *ops.Client, bindings []acl.Binding) [][
 	for _, name := range caller.Groups.Names() {
 		own = append(own, acl.GroupPrefix+name)
 	}
-	return slices.Collect(slices.Chunk(sortedForCreation(bindings, own), aclsPerRequest))
+	return own
 }
 
 func sortedForCreation(bindings []acl.Binding, own []string) []acl.Binding {
