@@ -76,6 +76,12 @@ spec:
   ports:
     {{- if $broker }}
     {{- include "sluice.servicePorts" $ | trim | nindent 4 }}
+    {{- /* A broker names its registry by the host that it advertises. */}}
+    {{- if $.Values.registry.enabled }}
+    {{- range include "sluice.clientPorts" $ | fromJsonArray }}
+    - {name: {{ .registryName }}, port: {{ .registry }}, targetPort: {{ .registryName }}}
+    {{- end }}
+    {{- end }}
     {{- end }}
     - {name: peer, port: 9093, targetPort: peer}
 {{- end }}
