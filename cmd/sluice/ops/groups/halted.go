@@ -21,6 +21,7 @@ func Halted(ctx context.Context, c *ops.Client, group, topic string, partitions 
 	for _, broker := range brokers {
 		found, err := stuckOn(ctx, c, broker.NodeID)
 		if err != nil {
+			c.ForceMetadataRefresh() // The broker may have left since the client listed it.
 			return nil
 		}
 		for _, s := range found {
