@@ -119,6 +119,10 @@ func TestLimitsLetAQueueBeDeleted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := site.Start(t, 1, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
 		s.Sluice("queue create q -p 1")
+		s.Sluice("limit set q max.message.bytes=..512KiB")
+		s.Expect(4, "could not be opened again", "queue delete q --yes")
+		s.Expect(0, `max.message.bytes +1048588`, "config get topic q --all")
+
 		s.Sluice("limit set q max.message.bytes=1KiB..2MiB")
 		s.Sluice("queue delete q --yes")
 	})
@@ -142,5 +146,9 @@ func TestLimitsStopOnlyANewMirror(t *testing.T) {
 		source.Produce("a.2", 0, 3)
 		s.Await(`4/3`, "limit list")
 		s.Await(`^0\n1\n2\n`, "consume a.2 -n 3")
+
+		source.Stop()
+		s.Expect(4, "limits cannot be checked", "mirror alter m --topics a.*")
+		s.Sluice("mirror alter m --throttle 1MB/s")
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/ops"
+	"github.com/sluicelog/sluice/cmd/sluice/ops/limits"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/ops/topics"
 	"github.com/sluicelog/sluice/controller/limit"
@@ -30,7 +31,10 @@ var errNotClosed = fmt.Errorf("a broker still accepts records: %w", kerr.Request
 // planClosed closes the topic of a queue to producers, and returns a plan that no record can follow.
 func planClosed(ctx context.Context, c *ops.Client, name string) (Loss, error) {
 	change := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: maxBytesKey, Value: new(closedMaxBytes)}}
-	err := settings.Alter(ctx, c, settings.Topic(name), change, false)
+	err := checkMayReopen(ctx, c, name)
+	if err == nil {
+		err = settings.Alter(ctx, c, settings.Topic(name), change, false)
+	}
 	if err == nil {
 		err = c.Do(ctx, func(c *ops.Client) error { return checkClosed(ctx, c, name) })
 	}
@@ -42,6 +46,20 @@ func planClosed(ctx context.Context, c *ops.Client, name string) (Loss, error) {
 		return l, err
 	}
 	return l, l.checkUncommitted(ctx, c)
+}
+
+// checkMayReopen fails if a limit would reject the topic's present max.message.bytes, which a refused deletion must restore.
+func checkMayReopen(ctx context.Context, c *ops.Client, topic string) error {
+	breaches, err := limits.Breaches(ctx, c, topic)
+	if errors.Is(err, limits.ErrUnsupported) {
+		return nil
+	}
+	for _, b := range breaches {
+		if b.Topic == topic && b.Key == maxBytesKey {
+			return ops.Errorf(ops.Conflict, "it could not be opened again, because %s; first set an allowed value", b)
+		}
+	}
+	return err
 }
 
 func checkClosed(ctx context.Context, c *ops.Client, topic string) error {
@@ -100,12 +118,6 @@ func reopen(ctx context.Context, c *ops.Client, before *topics.Detail, cause err
 		}
 	}
 	err := settings.Alter(ctx, c, settings.Topic(before.Name), []kadm.AlterConfig{change}, false)
-	if errors.Is(err, kerr.PolicyViolation) && change.Value != nil { // The value is older than a limit.
-		toDefault := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: maxBytesKey}}
-		if settings.Alter(ctx, c, settings.Topic(before.Name), toDefault, false) == nil {
-			return fmt.Errorf("%w; topic %s now has the default %s, because a limit rejects its former %s", cause, before.Name, maxBytesKey, *change.Value)
-		}
-	}
 	if err == nil || ops.KindOf(err) == ops.NotFound || errors.Is(err, kerr.TopicAuthorizationFailed) { // deleted, or never closed
 		return cause
 	}

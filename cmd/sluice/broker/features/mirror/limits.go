@@ -18,7 +18,12 @@ func (s *Service) previewLimits(ctx context.Context, actor audit.Actor, req *mir
 	if keepsTopics || s.image.Load().Limits().Len() == 0 {
 		return nil
 	}
-	_, err := s.preview(ctx, actor, req, current)
+	status, err := s.preview(ctx, actor, req, current)
+	for _, g := range status.Gaps {
+		if err == nil && g.Name == string(gapSource) {
+			err = rejectf("the limits cannot be checked, because the source's topics are unknown; try again when it responds")
+		}
+	}
 	return err
 }
 
