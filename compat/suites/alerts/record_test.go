@@ -81,12 +81,21 @@ func (r *rig) runClients() {
 	})
 }
 
-// fillDisk leaves broker 3 a quarter of its reserve.
+// fillDisk leaves broker 3 a quarter of its reserve. It takes small steps, because XFS can reject one large allocation
+// that would fit.
 func (r *rig) fillDisk() {
-	var fs syscall.Statfs_t
-	r.Must(syscall.Statfs(r.disk.Dir, &fs))
-	size := fs.Bavail*uint64(fs.Bsize) - 16<<20
-	r.Must(exec.CommandContext(r.T.Context(), "fallocate", "-l", fmt.Sprint(size), filepath.Join(r.disk.Dir, "filler")).Run())
+	const left, step = 16 << 20, 256 << 20
+	for n := 0; ; n++ {
+		var fs syscall.Statfs_t
+		r.Must(syscall.Statfs(r.disk.Dir, &fs))
+		free := fs.Bavail * uint64(fs.Bsize)
+		if free <= left+(1<<20) {
+			return
+		}
+
+		size := min(step, (free-left)/2)
+		r.Must(exec.CommandContext(r.T.Context(), "fallocate", "-l", fmt.Sprint(size), filepath.Join(r.disk.Dir, fmt.Sprint("filler", n))).Run())
+	}
 }
 
 // recordFault scrapes the metrics that the rules use, before and during a fault.
