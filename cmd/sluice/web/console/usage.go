@@ -49,7 +49,7 @@ func listingBlocks(r *request, q uses.Query, l clients.Listing, err error) []blo
 
 	heads := []string{"Client ID", "Principal", "Host", "Listener", "Last request", "Rate", "Bytes"}
 	if q.Topic != "" {
-		heads = slices.Insert(heads, 4, "Operation", "Group")
+		heads = slices.Insert(heads, 4, "Operation")
 	}
 	t := newTable("Recent clients", heads...)
 	t.Empty = r.nothing("No recent client is known", "")
@@ -60,7 +60,10 @@ func listingBlocks(r *request, q uses.Query, l clients.Listing, err error) []blo
 			text(row.Listener).noting(row.Open()), text(timestamp(row.LastMs)), number(byteRate(float64(row.BytesPerSec))), number(size(row.Bytes)),
 		}
 		if q.Topic != "" {
-			cells = slices.Insert(cells, 4, text(row.Action()).noting(row.Resource), long(cmp.Or(row.Group(), absent)))
+			cells = slices.Insert(cells, 4, text(row.Action()).noting(row.Resource))
+		}
+		if q.Topic != "" && row.Group() != "" { // Another column would not fit.
+			cells[1].Note = "group " + row.Group()
 		}
 		t.add(cells...)
 	}
