@@ -96,7 +96,7 @@ func countRoundTrips(t *testing.T, brokers int) {
 		{"consume t -n 5", `^([ab]\n){5}$`, 11},
 		{"produce t", "sent 1 record", 8},
 		{"queue work jobs --until-empty --post " + jobs.URL, "accepted 20 jobs", 42},
-		{"apply --dry-run -f " + topics, "would apply 200 changes", 8},
+		{"apply --dry-run -f " + topics, "would apply 200 changes", 9}, // One lets the limits judge all topics together.
 		{"apply -f " + topics, "applied 200 changes", 11},
 		{"apply -f " + changes, "applied 160 changes", 18},
 		{"apply -f " + queues, "applied 10 changes", 60},
