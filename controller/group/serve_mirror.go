@@ -22,7 +22,7 @@ type Position struct {
 	IsStart bool
 }
 
-// StartEpoch, as the leader epoch of an offset in CommitMirrored or CommitRestored, sets Position.IsStart.
+// StartEpoch sets Position.IsStart if it is the leader epoch of an offset in CommitMirrored or CommitRestored.
 const StartEpoch kafkaproto.LeaderEpoch = -2
 
 // CommitMirrored commits offsets that a mirror has copied. With mark, which needs feature level 6, the records say so.
