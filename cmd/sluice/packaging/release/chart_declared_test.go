@@ -87,7 +87,7 @@ func TestChartRejectsDeclaredResources(t *testing.T) {
 
 func TestChartReachesTheRegistryThatABrokerNames(t *testing.T) {
 	t.Parallel()
-	text := succeed(t, helmTemplate(t, "--set=registry.enabled=true", "--set=replicas=3", "--show-only=templates/services.yaml"))
+	text := succeed(t, helmTemplate(t, "--set=registry.enabled=true,registry.allowAnonymous=true", "--set=replicas=3", "--show-only=templates/services.yaml"))
 	if n := strings.Count(text, "port: 8081"); n != 3 {
 		t.Errorf("%d Services have the registry's port, want that of each broker:\n%s", n, text)
 	}
