@@ -120,6 +120,7 @@ func TestLimitsLetAQueueBeDeleted(t *testing.T) {
 		s := site.Start(t, 1, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
 		s.Sluice("queue create q -p 1")
 		s.Sluice("limit set q max.message.bytes=..512KiB")
+		s.Expect(4, "could not be opened again", "queue delete q --dry-run")
 		s.Expect(4, "could not be opened again", "queue delete q --yes")
 		s.Expect(0, `max.message.bytes +1048588`, "config get topic q --all")
 
@@ -149,6 +150,6 @@ func TestLimitsStopOnlyANewMirror(t *testing.T) {
 
 		source.Stop()
 		s.Expect(4, "limits cannot be checked", "mirror alter m --topics a.*")
-		s.Sluice("mirror alter m --throttle 1MB/s")
+		s.Sluice("mirror alter m --throttle 1MB/s --topics .*")
 	})
 }

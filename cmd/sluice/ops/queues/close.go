@@ -31,10 +31,7 @@ var errNotClosed = fmt.Errorf("a broker still accepts records: %w", kerr.Request
 // planClosed closes the topic of a queue to producers, and returns a plan that no record can follow.
 func planClosed(ctx context.Context, c *ops.Client, name string) (Loss, error) {
 	change := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: maxBytesKey, Value: new(closedMaxBytes)}}
-	err := checkMayReopen(ctx, c, name)
-	if err == nil {
-		err = settings.Alter(ctx, c, settings.Topic(name), change, false)
-	}
+	err := settings.Alter(ctx, c, settings.Topic(name), change, false)
 	if err == nil {
 		err = c.Do(ctx, func(c *ops.Client) error { return checkClosed(ctx, c, name) })
 	}
@@ -56,7 +53,7 @@ func checkMayReopen(ctx context.Context, c *ops.Client, topic string) error {
 	}
 	for _, b := range breaches {
 		if b.Topic == topic && b.Key == maxBytesKey {
-			return ops.Errorf(ops.Conflict, "it could not be opened again, because %s; first set an allowed value", b)
+			return ops.Errorf(ops.Conflict, "queue %s must be closed for its deletion, and could not be opened again: %s; first set an allowed value", topic, b)
 		}
 	}
 	return err

@@ -78,6 +78,9 @@ func PlanDelete(ctx context.Context, c *ops.Client, name string, force bool) (Lo
 		return l, ops.Errorf(ops.Unavailable, "other groups may use the queue's topics: %s; try again%s", l.Incomplete.Error(),
 			c.Style.Advice(ops.QueueInUse, name))
 	}
+	if !force && p.ownsTopic() {
+		return l, checkMayReopen(ctx, c, name)
+	}
 	return l, nil
 }
 

@@ -597,7 +597,7 @@ components:
         partitioner:
           type: string
           enum: [java, librdkafka, sarama]
-          description: Places the keys. The default is java. Sluice-Warning reports a tombstone that misses its key, and in a dry run also a value.
+          description: Places the keys. The default is java. In a dry run, Sluice-Warning reports a record that misses its key. Otherwise it reports only a tombstone, and only if the topic's oldest 200 records have a misplaced key.
     NewRecord:
       type: object
       required: [value]

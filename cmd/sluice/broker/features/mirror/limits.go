@@ -14,7 +14,7 @@ import (
 // previewLimits lets a limit reject a new mirror or a new topic pattern as a whole. No limit stops a running mirror, because a
 // standby would then lack topics.
 func (s *Service) previewLimits(ctx context.Context, actor audit.Actor, req *mirrors.Request, current meta.Mirror) error {
-	keepsTopics := req.Action == mirrors.Alter && req.Topics == nil
+	keepsTopics := req.Action == mirrors.Alter && (req.Topics == nil || *req.Topics == current.Pattern) // A take-over repeats it.
 	if keepsTopics || s.image.Load().Limits().Len() == 0 {
 		return nil
 	}
