@@ -41,6 +41,9 @@ func (e *env) searchKey(ctx context.Context, c *client, q ask.Query, show *found
 	if named := show.decoder.schemas; named != nil && named.Registry() != nil {
 		mapper.Registry = func() (*schemas.Registry, error) { return named.Registry(), nil }
 	}
+	if plain != nil && !mapper.MayMap(ctx, q.Value) {
+		return plain, nil
+	}
 	e.sampleKeys(mapper, c.service())
 	forms, err := mapper.LookupForms(q.Value)
 	switch {

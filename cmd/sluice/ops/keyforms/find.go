@@ -2,12 +2,28 @@ package keyforms
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"encoding/json/jsontext"
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
+
+// MayMap reports whether a text can have other forms. It spares a missing word the sample, which can be a download from
+// object storage: a word has a schema only as a string, which only the topic's own subject can hold.
+func (m *Mapper) MayMap(ctx context.Context, text []byte) bool {
+	if json.Valid(text) {
+		return true
+	}
+	registry, err := m.Registry()
+	if err != nil {
+		return false
+	}
+
+	has, err := registry.HasSubject(ctx, m.Topic+"-key")
+	return has || err != nil
+}
 
 // LookupForms is Forms for a search, which changes nothing and may therefore guess: a text that has a schema only as a
 // JSON string needs no quotes.

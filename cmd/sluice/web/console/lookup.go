@@ -84,6 +84,9 @@ func lookUpForms(r *request, p *page, q ask.Query, plain *ask.Answer) (*ask.Answ
 		return plain, nil
 	}
 	mapper := keyforms.Mapper{Topic: q.Topic, Registry: func() (*schemas.Registry, error) { return registry, nil }}
+	if !mapper.MayMap(r.ctx, q.Value) {
+		return plain, nil
+	}
 	mapper.Sample(r.ctx, r.client)
 	forms, err := mapper.LookupForms(q.Value)
 	if err != nil {
