@@ -132,6 +132,12 @@ func TestBindMountInsideTheDataDirectory(t *testing.T) {
 	withOwnMounts(t, func(t *testing.T) {
 		s := newStage(t, "data", "data")
 		s.reset(false)
+		// The image's newest records need the write-ahead log that the volume will hide.
+		first := s.launch(noHook, s.serveArgs()...)
+		s.produce(first, "plain", 1)
+		if code := first.stop(); code != 0 {
+			t.Fatalf("exit %d without the volume\n%s", code, first.errOut.String())
+		}
 		volume, logDir := t.TempDir(), s.dirs[0]+"/wal"
 		s.must(os.MkdirAll(logDir, 0o755))
 		s.must(syscall.Mount(volume, logDir, "", syscall.MS_BIND, ""))
