@@ -32,5 +32,5 @@ func TestClientHistoryThroughARollback(t *testing.T) {
 	restart(s.Brokers[2], previous)
 	s.Expect(6, "broker 3 keeps no client history", "topic clients orders")
 	restart(s.Brokers[2], current)
-	s.Expect(0, `(?s)Write +Topic:orders.*broker 3: it was down or did not record`, "topic clients orders")
+	s.Expect(0, `(?s)Write +Topic:orders.*broker 3 may have missed clients[^\n]*: it was down or did not record`, "topic clients orders")
 }
