@@ -134,7 +134,9 @@ func checkVanishedMachine(t *testing.T, victim int) {
 	bubble.Vanish(source.Brokers[victim]) // for the new broker too
 	began := time.Now()
 	late.Sluice("mirror create m --from " + source.Servers())
-	if took := time.Since(began); took > limit {
+	took := time.Since(began)
+	t.Logf("the new mirror waited %v", took)
+	if took > limit {
 		t.Errorf("a new mirror took %v", took)
 	}
 }

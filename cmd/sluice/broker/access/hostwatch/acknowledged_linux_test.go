@@ -10,7 +10,7 @@ func TestKeepalivesCountAsPackets(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer func() { must(t, l.Close()) }()
-	c, err := Watch(nil).Dial(t.Context(), net.Dialer{}, l.Addr().String())
+	c, err := new(Memory).Watch(nil).Dial(t.Context(), net.Dialer{}, l.Addr().String())
 	must(t, err)
 	defer func() { must(t, c.Close()) }()
 

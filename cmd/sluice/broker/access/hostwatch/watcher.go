@@ -31,22 +31,19 @@ const (
 // keepAlive only elicits packets. With Linux's largest count, the kernel gives up about as late as with Go's defaults.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 127}
 
-// Watch returns a network for the clients of one cluster. Its connections fail when their broker's machine vanishes.
-func Watch(n network.Network) network.Network { return WatchWith(n, nil) }
-
-// WatchWith is Watch, and also gives up a broker that keeps a client waiting if dropped reports that its cluster has
-// declared it down. dropped gets a dialed address, and may be nil.
+// WatchWith is Memory.Watch, and also gives up a broker that keeps a client waiting if dropped reports that its cluster has
+// declared it down. dropped gets a dialed address.
 func WatchWith(n network.Network, dropped func(ctx context.Context, address string) bool) network.Network {
-	return &watcher{under: n, dropped: dropped, hosts: make(map[string]*host), vanished: make(map[string]time.Time)}
+	return &watcher{under: n, dropped: dropped, memory: new(Memory), hosts: make(map[string]*host)}
 }
 
 type watcher struct {
 	under   network.Network
-	dropped func(context.Context, string) bool
+	dropped func(context.Context, string) bool // or nil
+	memory  *Memory
 
-	mu       sync.Mutex
-	hosts    map[string]*host     // by IP address and port, which several names may share
-	vanished map[string]time.Time // by dialed address
+	mu    sync.Mutex
+	hosts map[string]*host // by IP address and port, which several names may share
 	// allowance extends each limit for a distant cluster. It is twice the time of the last successful dial, or 0 before it.
 	allowance time.Duration
 }
@@ -72,7 +69,7 @@ func (w *watcher) Dial(ctx context.Context, dialer net.Dialer, address string) (
 	if err != nil {
 		// franz-go repeats a dial that has timed out, before it tries another broker.
 		if took > probeLimit+w.allowance && isSilence(err) {
-			w.vanished[address] = time.Now()
+			w.memory.add(address)
 		}
 		return nil, err
 	}
@@ -86,7 +83,7 @@ func (w *watcher) limitOf(address string) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	switch since := time.Since(w.vanished[address]); {
+	switch since := time.Since(w.memory.vanishedAt(address)); {
 	case since < avoidFor:
 		return redialLimit + cmp.Or(w.allowance, time.Second)
 	case since < tolerateFor || w.allowance == 0:

@@ -55,7 +55,7 @@ func inBubble(t *testing.T, name string, body func(*testing.T, fixture)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := &link{takes: time.Millisecond, fars: make(chan net.Conn, 1)}
-			body(t, fixture{t: t, link: l, watched: Watch(l).(*watcher)})
+			body(t, fixture{t: t, link: l, watched: new(Memory).Watch(l).(*watcher)})
 		})
 	})
 }

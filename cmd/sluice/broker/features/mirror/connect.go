@@ -40,7 +40,7 @@ const (
 )
 
 // connect returns a client for a source. It reads no file and opens no connection.
-func connect(n network.Network, name string, s mirrors.Source) (source, error) {
+func connect(n network.Network, vanished *hostwatch.Memory, name string, s mirrors.Source) (source, error) {
 	if len(s.Brokers) == 0 {
 		return source{}, errors.New("no source broker is given")
 	}
@@ -68,7 +68,7 @@ func connect(n network.Network, name string, s mirrors.Source) (source, error) {
 			return source{}, err
 		}
 	}
-	watched := hostwatch.Watch(n)
+	watched := vanished.Watch(n)
 	opts = append(opts, kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
 		return dial(ctx, watched, config, address)
 	}))

@@ -20,7 +20,7 @@ func TestConnectOpensNoPaths(t *testing.T) {
 		"token": {SASL: &mirrors.SASL{Mechanism: "OAUTHBEARER", User: "u", Password: "p", TokenURL: "file:" + ca.File}},
 	} {
 		s.Brokers = []string{"source.invalid:9092"} // connect does not dial
-		if client, err := connect(nil, "m", s); err == nil {
+		if client, err := connect(nil, nil, "m", s); err == nil {
 			client.Close()
 			t.Errorf("accepted a path as the %s", name)
 		}

@@ -200,7 +200,7 @@ func (s *Service) validate(m *meta.Mirror) error {
 
 // probe connects to the source of m, and records its cluster id and whether it offers two-phase commit.
 func (s *Service) probe(ctx context.Context, m *meta.Mirror) error {
-	client, err := connect(s.o.Network, m.Name, m.Source)
+	client, err := connect(s.o.Network, s.vanished, m.Name, m.Source)
 	if err != nil {
 		return invalidf("invalid source settings: %s", textOf(err))
 	}

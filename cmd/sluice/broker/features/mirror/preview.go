@@ -14,14 +14,14 @@ import (
 func (s *Service) preview(ctx context.Context, actor audit.Actor, req *mirrors.Request, current meta.Mirror) (none mirrors.Status, err error) {
 	env := *s.o
 	env.Audit, env.Logger, env.EnsureTopic = nil, slog.New(slog.DiscardHandler), func(string) error { return nil }
-	draft := &Service{o: &env, draft: true}
+	draft := &Service{o: &env, draft: true, vanished: s.vanished}
 	draft.image.Store(s.image.Load())
 	m, err := draft.configure(ctx, actor, req, current)
 	if err != nil {
 		return none, err
 	}
 	r := draft.newRunner(m)
-	if r.source, err = connect(s.o.Network, m.Name, m.Source); err != nil {
+	if r.source, err = connect(s.o.Network, s.vanished, m.Name, m.Source); err != nil {
 		return none, err
 	}
 	defer r.source.Close()

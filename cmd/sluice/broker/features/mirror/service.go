@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/broker/access/hostwatch"
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host"
 	"github.com/sluicelog/sluice/cmd/sluice/calls/authors"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -43,6 +44,8 @@ type Service struct {
 	draft   bool
 	leases  compactionLeases
 	windows windowPool
+	// vanished is shared, because one request opens up to four clients of a source.
+	vanished *hostwatch.Memory
 
 	mu      sync.Mutex
 	runners map[string]*runner
@@ -70,7 +73,7 @@ var Feature = host.Feature{Name: "mirrors", Metrics: metrics, Start: start}
 
 func start(env *host.Env) host.Part {
 	env.Logger = env.Logger.With("component", "mirror")
-	s := &Service{o: env, runners: make(map[string]*runner)}
+	s := &Service{o: env, vanished: new(hostwatch.Memory), runners: make(map[string]*runner)}
 	env.Gate.RequireSource(s.leases.valid)
 	env.Controller.Subscribe(s.imageChanged)
 	method.Handle(env.Peers, s.respond)
@@ -113,7 +116,7 @@ func (s *Service) newRunner(m *meta.Mirror) *runner {
 func (s *Service) startLocked(m *meta.Mirror) {
 	r := s.newRunner(m)
 	var err error
-	if r.source, err = connect(s.o.Network, m.Name, m.Source); err != nil {
+	if r.source, err = connect(s.o.Network, s.vanished, m.Name, m.Source); err != nil {
 		r.log.Error("the mirror cannot start; replace its connection settings with sluice mirror alter", "error", err)
 		return
 	}
