@@ -241,6 +241,7 @@ fuzz-build: ## only compile the fuzz targets, into FUZZDIR, where make fuzz then
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh build
 
 # The cases of make bench that compare brokers. docs/contributing/benchmarks.md describes them.
+BENCH_clients = BENCH="$(BENCH)" compat/programs/bench/manual.sh clients
 BENCH_kafka = bin/bench $(BENCH)
 BENCH_volume = bin/bench -volume -pairs 1 $(BENCH)
 BENCH_full = bin/bench -full -pairs 1 $(BENCH)
@@ -251,7 +252,7 @@ BENCH_zones = { compat/programs/bench/zones_clients/run install; bin/bench -zone
 BENCH_deployed = BENCH="$(BENCH)" compat/programs/bench/manual.sh deployed
 BENCH_manual = BENCH="$(BENCH)" compat/programs/bench/manual.sh $(PARTS)
 
-bench: ## the Go benchmarks; or a comparison: CASE=kafka, deployed, volume, full, overload, distance, zones, age or manual (BENCH="-only consume")
+bench: ## the Go benchmarks; or a comparison: CASE=clients, kafka, deployed, volume, full, overload, distance, zones, age or manual (BENCH="-only consume")
 ifdef CASE
 	$(if $(BENCH_$(CASE)),,$(error there is no benchmark named $(CASE)))
 	$(GO) build -buildvcs=false -o bin/bench ./compat/programs/bench

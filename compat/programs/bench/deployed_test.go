@@ -46,8 +46,8 @@ func TestCompilerSecondsCountOnlyCompilerThreads(t *testing.T) {
 	}
 	os.Mkdir(filepath.Join(tasks, "ended"), 0o755)
 
-	if got, err := compilerSecondsIn(tasks); got != 3.5 || err != nil {
-		t.Errorf("got %v s, %v; want 3.5 s", got, err)
+	if got, err := compilerTimeIn(tasks); got != (cpuTime{user: 3, system: 0.5}) || err != nil {
+		t.Errorf("got %v s, %v; want 3 s in user mode and 0.5 s in the kernel", got, err)
 	}
 }
 

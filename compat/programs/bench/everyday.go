@@ -43,7 +43,6 @@ func everyday(brokers int) []benchCase {
 		loadOptions{Kind: "e2e", Partitions: 12, Size: 1024, ByKey: true, Rate: 5000, Warm: 2 * time.Second, Spell: 10 * time.Second},
 		median, tail.atMost(0.5))
 	add("keyed 1 KiB, 16 KiB batches, 300 partitions", smallBatches, rate.atLeast(1.5), cpu)
-	add("kafka-producer-perf-test, 1 KiB, 12 partitions", loadOptions{Kind: "perf-test", Partitions: 12, Size: 1024, Records: 600_000}, rate, cpu)
 	return all
 }
 

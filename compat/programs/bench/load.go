@@ -75,7 +75,7 @@ func runLoad(in io.Reader, out io.Writer) error {
 		return err
 	}
 	run := map[string]func(loadOptions) (loadResult, error){"produce": produce, "consume": consume, "e2e": endToEnd, "fill": fill,
-		"txn": transactions, "share": consumeShared, "settle": settle, "delay": consumeDelayed, "perf-test": perfTest,
+		"txn": transactions, "share": consumeShared, "settle": settle, "delay": consumeDelayed,
 		"encoded": produceEncoded, "sustained": produceBytes, "refill": refill, "catch-up": catchUp, "paced": producePaced,
 		"trickle": trickle, "remote-txn": remoteTransactions}[o.Kind]
 	if run == nil {

@@ -14,6 +14,8 @@
 //	M3  A figure is the median over the pairs, and so is its ratio; the spread of each is shown.
 //	M4  A topic's files are gone before the next run begins.
 //
+// With -clients, the loads are those of seven client libraries with their defaults. See compat/suites/drill/apps/start.
+//
 // With -volume, each broker's file system is on a device with the limits of a cloud volume, which package volume
 // serves from memory. With -full, such a broker has thousands of partitions and segments.
 //
@@ -32,7 +34,7 @@
 // allocations.
 //
 // Goroutines: the load generator's sender; in the driver, the download of profiles, the two of a link, the reader of an
-// application's output, the members of a late group and the workers of a request load;
+// application's output, the members of a late group, the syncs of volumes and the workers of a request load;
 // in an application, the sender and the group's members.
 package main
 
@@ -75,6 +77,7 @@ type settings struct {
 	warm, spell              time.Duration
 	kafka, apart, manual     bool
 	zones, expansion         bool
+	clients                  bool
 	distances                distances
 	age                      ageSettings
 	deployed                 deployedSettings
@@ -96,11 +99,12 @@ func parse(args []string) (settings, error) {
 	f.StringVar(&s.with, "with", "", "settings of this broker, key=value with commas; the table names them")
 	f.IntVar(&s.pairs, "pairs", 3, "runs on each broker")
 	f.IntVar(&s.samples, "samples", 20, "faults of each kind on each system")
-	f.DurationVar(&s.warm, "warm", time.Minute, "Kafka's warm-up; with -manual, -deployed, -distances and -volume, it ends earlier if the compilers are idle")
-	f.DurationVar(&s.spell, "spell", 0, "longest measured time of one run; 0 is each case's own")
+	f.DurationVar(&s.warm, "warm", time.Minute, "Kafka's warm-up; with -clients, -manual, -deployed, -distances and -volume, it ends earlier if the compilers are idle")
+	f.DurationVar(&s.spell, "spell", 0, "longest measured time of one run, or with -clients that time; 0 is each case's own")
 	f.BoolVar(&s.kafka, "kafka", true, "run Kafka too")
 	f.BoolVar(&s.apart, "apart", false, "give each of several brokers a file system of its own, if the user may make one")
 	f.BoolVar(&s.manual, "manual", false, "measure the manual's figures for a local disk, and print their rows; -only then chooses parts by name")
+	f.BoolVar(&s.clients, "clients", false, "measure seven clients with their defaults on three brokers; the rows on volumes need what -volume does")
 	f.Var(&s.distances, "distances", "run the cases at a distance, with these round trips between brokers: milliseconds, with commas")
 	f.BoolVar(&s.zones, "zones", false, "compare direct replication with replication through the bucket, with a network namespace per zone")
 	f.BoolVar(&s.expansion, "expansion", false, "measure one busy topic before and after three brokers join three, on the volumes of -volume")
@@ -112,7 +116,7 @@ func parse(args []string) (settings, error) {
 	s.steady.register(f)
 	s.volume.register(f)
 	err := f.Parse(args)
-	s.volume.on = s.volume.on || s.volume.perfTest || s.full.on || s.expansion
+	s.volume.on = s.volume.on || s.full.on || s.expansion
 	return s, err
 }
 
@@ -132,7 +136,8 @@ func compare(args []string) error {
 	if s.overload.on && os.Getenv(ownMountsVar) == "" {
 		return inNamespace(mountNamespace|networkNamespace, ownMountsVar)
 	}
-	if s.volume.on && s.volume.device.MiBps > 0 && os.Getenv(ownMountsVar) == "" {
+	mounts := (s.volume.on && s.volume.device.MiBps > 0) || (s.clients && len(chosenClientRows(only, true)) > 0)
+	if mounts && os.Getenv(ownMountsVar) == "" {
 		return inNamespace(mountNamespace, ownMountsVar)
 	}
 	if (len(s.distances) > 0 || s.zones) && os.Getenv(ownNetworkVar) == "" {
@@ -158,6 +163,9 @@ func compare(args []string) error {
 		return s.runZones(path, only)
 	}
 	t := newTable(s)
+	if s.clients {
+		return s.runClients(t, path, only)
+	}
 	if len(s.distances) > 0 {
 		return s.runDistances(t, path, only)
 	}

@@ -14,8 +14,7 @@ go_bench() {
 
 measure() {
   case $1 in
-  perf-test-local) bin/bench -perf-test -volume-mibps 0 -volume-gb 2 -warm 4m -only ' (1|12) partitions' "${more[@]}" 2>&1 | tee "bin/$1.txt" ;;
-  perf-test-volume) bin/bench -perf-test -volume-gb 1 -warm 4m -only 'RF 1' "${more[@]}" 2>&1 | tee "bin/$1.txt" ;;
+  clients) bin/bench -clients -pairs 2 -warm 3m "${more[@]}" 2>&1 | tee bin/clients.txt ;;
   local) bin/bench -manual -spell 3s -warm 20m -samples 5 -gb 5 -relaxed=false -catch-up 0 -paced 0 -steady-pairs 3 "${more[@]}" ;;
   requests) bin/bench -only '^requests' "${more[@]}" ;;
   storm) TMPDIR=/dev/shm bin/bench -only storm -kafka=false -with sluice.memory.limit.bytes=1073741824 "${more[@]}" ;;
@@ -35,7 +34,7 @@ measure() {
 
 # The flags in $BENCH mean something else in each part, so without a choice of parts they apply to the first alone.
 [ $# -gt 0 ] || [ ${#more[@]} = 0 ] || set -- local
-[ $# -gt 0 ] || set -- perf-test-local perf-test-volume local requests storm cache deployed volume full distance zones age schemas scale lookup
+[ $# -gt 0 ] || set -- clients local requests storm cache deployed volume full distance zones age schemas scale lookup
 
 failed=
 for part; do

@@ -32,26 +32,36 @@ func cpuOf(pids string) (sum float64, err error) {
 // cpuSeconds is the time that a process has spent so far, in user and system mode, its threads
 // together.
 func cpuSeconds(pid int) (float64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
-	}
-	return statSeconds(text)
+	t, err := processTime(pid)
+	return t.total(), err
 }
 
-// statSeconds is the CPU time in the stat file of a process or a thread.
-func statSeconds(text []byte) (float64, error) {
+// cpuTime is seconds in each mode.
+type cpuTime struct{ user, system float64 }
+
+func (t cpuTime) total() float64 { return t.user + t.system }
+
+func processTime(pid int) (cpuTime, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return cpuTime{}, err
+	}
+	return statTime(text)
+}
+
+// statTime is the CPU time in the stat file of a process or a thread.
+func statTime(text []byte) (cpuTime, error) {
 	// The second field is the program's name in brackets and may hold anything.
 	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	if len(fields) < 13 {
-		return 0, fmt.Errorf("the stat file %q has only %d fields", text, len(fields))
+		return cpuTime{}, fmt.Errorf("the stat file %q has only %d fields", text, len(fields))
 	}
 	user, err := strconv.ParseFloat(fields[11], 64)
 	if err != nil {
-		return 0, err
+		return cpuTime{}, err
 	}
 	system, err := strconv.ParseFloat(fields[12], 64)
-	return (user + system) / ticks, err
+	return cpuTime{user: user / ticks, system: system / ticks}, err
 }
 
 // residentMB is a process's resident memory in megabytes of 1e6 bytes.

@@ -82,8 +82,8 @@ func kafkaTool() string {
 }
 
 // newKafka formats directories with the tool of compat/suites/diff, starts the brokers there once, and takes
-// over their command lines.
-func newKafka(dir string, data []string) (s *system, err error) {
+// over their command lines. The brokers also get the settings in with.
+func newKafka(dir string, data []string, with ...string) (s *system, err error) {
 	tool := kafkaTool()
 	log, err := os.Create(filepath.Join(dir, "tool.log"))
 	if err != nil {
@@ -115,7 +115,8 @@ func newKafka(dir string, data []string) (s *system, err error) {
 			err = errors.Join(err, run("stop", home, "-9"))
 		}
 	}()
-	if err := run(append(start, "log.segment.delete.delay.ms=200", "log.initial.task.delay.ms=1000")...); err != nil {
+	start = append(start, "log.segment.delete.delay.ms=200", "log.initial.task.delay.ms=1000")
+	if err := run(append(start, with...)...); err != nil {
 		return nil, fmt.Errorf("start Kafka: %w, see %s", err, log.Name())
 	}
 	s = &system{name: "Kafka"}

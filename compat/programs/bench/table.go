@@ -116,6 +116,10 @@ func (t *table) conditions() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, commit %s, %d cores, %s, %s. Median of %d runs each (least–most)",
 		time.Now().UTC().Format("2006-01-02 15:04 UTC"), head(), runtime.NumCPU(), kernel(), runtime.Version(), t.s.pairs)
+	if t.s.clients {
+		fmt.Fprintf(&b, ".\n%s\n", t.s.clientConditions())
+		return b.String()
+	}
 	if t.s.expansion {
 		fmt.Fprintf(&b, ".\n%s Sluice with its defaults and %q.\n", t.s.volume.disk(), t.s.with)
 		return b.String()

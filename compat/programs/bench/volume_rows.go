@@ -25,7 +25,6 @@ import (
 // volumeSettings are the flags of -volume.
 type volumeSettings struct {
 	on, replay  bool
-	perfTest    bool
 	connections int
 	gigabytes   float64
 	device      volume.Options
@@ -33,7 +32,6 @@ type volumeSettings struct {
 
 func (s *volumeSettings) register(f *flag.FlagSet) {
 	f.BoolVar(&s.on, "volume", false, "measure the rows for a cloud volume instead of the other cases; needs root, /dev/fuse and xfsprogs")
-	f.BoolVar(&s.perfTest, "perf-test", false, "like -volume, but with the rows of kafka-producer-perf-test")
 	f.Float64Var(&s.gigabytes, "volume-gb", 3, "with -volume, GB to write in each run, over all replicas; the volumes take that much memory, and 3 GB more")
 	f.BoolVar(&s.replay, "volume-replay", true, "with -volume, end the runs of some rows with kill -9 and a start")
 	f.IntVar(&s.connections, "volume-connections", 100, "with -volume, connections that each wait for their batch")
@@ -43,11 +41,6 @@ func (s *volumeSettings) register(f *flag.FlagSet) {
 }
 
 func (s volumeSettings) String() string {
-	if s.perfTest {
-		return fmt.Sprintf("kafka-producer-perf-test writes %g GB over all replicas in records of %d bytes, or 1/%d of that if Kafka syncs batches of 16 KiB.\n"+
-			"With RF 3, Sluice waits until a majority has synced, and Kafka until all replicas have written. %s",
-			s.gigabytes, perfRecordBytes, syncedDivisor, s.disk())
-	}
 	return fmt.Sprintf("%g GB over all replicas, from %d connections with one acks=all request in flight on each. %s", s.gigabytes, s.connections, s.disk())
 }
 
@@ -65,14 +58,9 @@ type volumeRow struct {
 	json                bool // which the producer does not compress; otherwise the values are random
 	two                 bool // the write-ahead log has a second volume; Kafka has no such row
 	replay              bool // the run ends with kill -9 and a start
-	perfTest            bool // Kafka's tool writes; otherwise the batches are pre-encoded
-	kafkaSyncs          bool // with flush.messages=1; Sluice has no such row
 }
 
 func (s volumeSettings) rows() []volumeRow {
-	if s.perfTest {
-		return perfTestRows()
-	}
 	return []volumeRow{
 		{brokers: 1, partitions: 300, kib: 16},
 		{brokers: 1, partitions: 300, kib: 16, two: true},
@@ -88,9 +76,6 @@ func (s volumeSettings) rows() []volumeRow {
 }
 
 func (r volumeRow) key() string {
-	if r.perfTest {
-		return fmt.Sprintf("producer-perf-test, RF %d, %d partitions, batches of %d KiB", r.brokers, r.partitions, r.kib)
-	}
 	values, where := "random", "one volume"
 	if r.json {
 		values = "JSON"
@@ -104,7 +89,6 @@ func (r volumeRow) key() string {
 // volumeResult is one run. Its Seconds include the final sync.
 type volumeResult struct {
 	loadResult
-	finalSync     time.Duration
 	replay, start time.Duration // from the exec after kill -9
 }
 
@@ -126,9 +110,7 @@ func (s settings) runVolume(t *table, binary string, only *regexp.Regexp) (err e
 			err = errors.Join(err, stage.run(t, rows))
 		}
 	}
-	if !s.volume.perfTest {
-		err = errors.Join(err, s.runBackground(t, binary, only))
-	}
+	err = errors.Join(err, s.runBackground(t, binary, only))
 	if err == nil && len(t.rows) == 0 {
 		return fmt.Errorf("no row of -volume matches %q", only)
 	}
@@ -171,17 +153,11 @@ func (s *volumeStage) run(t *table, rows []volumeRow) (err error) {
 		}
 	}
 
-	if s.volume.perfTest {
-		if err := s.addBandwidth(t); err != nil {
-			return err
-		}
-	}
-
 	ours, err := s.measureRows(rows, s.onSluice)
 	theirs, kafkaErr := s.measureKafka(rows)
 	for _, r := range rows {
 		if len(ours[r]) > 0 {
-			s.addRow(t, r, map[string][]volumeResult{strict.name: ours[r], unsynced.name: theirs[r], flushed.name: theirs[r.withKafkaSyncing()]})
+			s.addRow(t, r, map[string][]volumeResult{strict.name: ours[r], unsynced.name: theirs[r]})
 		}
 	}
 	return errors.Join(err, kafkaErr)
@@ -225,9 +201,6 @@ func (s *volumeStage) addRow(t *table, r volumeRow, results map[string][]volumeR
 	add(figure("device writes per second and broker", "%.0f"),
 		func(v volumeResult) float64 { return float64(v.Device.Requests) / v.Seconds / float64(r.brokers) }, systems)
 	add(cpu, func(v volumeResult) float64 { return v.cpuPerGB() }, systems)
-	if r.perfTest {
-		addPerfTestLines(t, r, results)
-	}
 	if r.replay && s.volume.replay {
 		add(figure("cold start after kill -9: replayed, s", "%.1f"), func(v volumeResult) float64 { return v.replay.Seconds() }, 1)
 		add(figure("cold start after kill -9: serving, s", "%.1f"), func(v volumeResult) float64 { return v.start.Seconds() }, 1)
@@ -249,7 +222,7 @@ func (s *volumeStage) measureKafka(all []volumeRow) (volumeRuns, error) {
 	if err := s.volumes.unlimited(func() error { return s.warmKafka(rows) }); err != nil {
 		return nil, err
 	}
-	return s.measureRows(append(rows, syncingRows(rows)...), s.onKafka)
+	return s.measureRows(rows, s.onKafka)
 }
 
 // warmKafka writes a third of each row's bytes in each step.
@@ -270,11 +243,7 @@ func (s *volumeStage) warmKafka(rows []volumeRow) error {
 }
 
 func (s *volumeStage) onKafka(r volumeRow, _ bool) (result volumeResult, err error) {
-	m := unsynced
-	if r.kafkaSyncs {
-		m = flushed
-	}
-	err = s.kafka.withTopic(r.partitions, m.config, func(topic string) (err error) {
+	err = s.kafka.withTopic(r.partitions, unsynced.config, func(topic string) (err error) {
 		result, err = s.write(s.kafka, r, topic, nil)
 		return err
 	})
@@ -330,23 +299,16 @@ func (s volumeSettings) load(b *system, r volumeRow, topic string) loadOptions {
 
 // send writes so many bytes of values.
 func (s volumeSettings) send(b *system, r volumeRow, topic string, size int64) (loadResult, error) {
-	if r.perfTest {
-		return generate(r.perfTestLoad(size).against(b, topic))
-	}
-
 	o := s.load(b, r, topic)
 	o.Bytes = size
 	return generate(o)
 }
 
-// write measures a run between two syncs. Before a pre-encoded load, the write-ahead log reaches its size.
-// Kafka's tool meets a new broker, as it does for a user.
+// write measures a run between two syncs. Before it, the write-ahead log reaches its size.
 func (s *volumeStage) write(b *system, r volumeRow, topic string, during func()) (volumeResult, error) {
 	size := s.volume.bytes(r.brokers)
-	if !r.perfTest {
-		if _, err := s.volume.send(b, r, topic, max(size/16, int64(r.partitions)*256<<10)); err != nil {
-			return volumeResult{}, err
-		}
+	if _, err := s.volume.send(b, r, topic, max(size/16, int64(r.partitions)*256<<10)); err != nil {
+		return volumeResult{}, err
 	}
 	if _, err := s.settle(); err != nil {
 		return volumeResult{}, err
@@ -358,7 +320,7 @@ func (s *volumeStage) write(b *system, r volumeRow, topic string, during func())
 	result, err := s.volume.send(b, r, topic, size)
 	took, syncErr := s.settle()
 	result.Seconds, result.Device = result.Seconds+took.Seconds(), s.written().since(before)
-	return volumeResult{loadResult: result, finalSync: took}, cmp.Or(err, syncErr)
+	return volumeResult{loadResult: result}, cmp.Or(err, syncErr)
 }
 
 // settle returns how long it takes to sync everything, including the batches that Sluice still holds in memory.

@@ -21,22 +21,22 @@ const (
 func (s *system) compilerSeconds() (float64, error) {
 	total := 0.0
 	for _, b := range s.brokers {
-		seconds, err := compilerSecondsIn(fmt.Sprintf("/proc/%d/task", b.pid()))
+		used, err := compilerTimeIn(fmt.Sprintf("/proc/%d/task", b.pid()))
 		if err != nil {
 			return 0, err
 		}
-		total += seconds
+		total += used.total()
 	}
 	return total, nil
 }
 
-func compilerSecondsIn(tasks string) (float64, error) {
+func compilerTimeIn(tasks string) (cpuTime, error) {
 	threads, err := os.ReadDir(tasks)
 	if err != nil {
-		return 0, err
+		return cpuTime{}, err
 	}
 
-	total := 0.0
+	var total cpuTime
 	for _, thread := range threads {
 		stat, err := os.ReadFile(filepath.Join(tasks, thread.Name(), "stat"))
 		if err != nil { // The thread has ended.
@@ -46,11 +46,12 @@ func compilerSecondsIn(tasks string) (float64, error) {
 			continue
 		}
 
-		seconds, err := statSeconds(stat)
+		used, err := statTime(stat)
 		if err != nil {
-			return 0, err
+			return cpuTime{}, err
 		}
-		total += seconds
+		total.user += used.user
+		total.system += used.system
 	}
 	return total, nil
 }

@@ -1,4 +1,4 @@
-// Command drill runs the applications of package compat/suites/drill on franz-go, sarama and kafka-go.
+// Command drill runs the applications of package compat/suites/drill, and the benchmark's loads, on franz-go, sarama and kafka-go.
 package main
 
 import (
@@ -58,6 +58,11 @@ func check(err error) {
 }
 
 func main() {
+	if os.Args[1] == "load" {
+		runLoad(os.Args[2], os.Args[3], os.Args[4], os.Args[5:])
+		return
+	}
+
 	senders := make(map[string]sender)
 	var queues []chan<- int
 	for _, argument := range os.Args[2:] {
