@@ -29,7 +29,8 @@
 //	    Raft sees the snapshot once the files are staged and synced.
 //	E8  A follower is quiescent only while the leader table shows its leader as live in the current term. A vote request
 //	    ends the lease of a leader that is known to be down or to have resigned. A leader has ticks from a write until
-//	    every follower has acknowledged it, and every quiescent one has confirmed its commit (quiesce.go).
+//	    every follower has acknowledged it, and every quiescent one has confirmed its commit (quiesce.go). It does not
+//	    wait for a voter whose broker is gone and that has left the ISR, if the others are a majority.
 //	E9  A reassignment is reported as complete only once a restart of the leader would find it complete.
 //	E10 An acks=all append is rejected if too few replicas are in sync, and succeeds once min.insync.replicas replicas
 //	    have synced it. Consumers see it as soon as a majority has.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -30,9 +31,14 @@ type followerLag struct {
 	evidence *evidence
 	// confirmed is the commit index that it has reported, or 0 if it is not quiescent (quiesce.go).
 	confirmed uint64
+	// behindSince is caughtAt as a time, once it lags. Ticks would miss the time in which the leader is quiescent.
+	behindSince time.Time
 }
 
 func (l *followerLag) setCaughtAt(tick int) {
+	if tick != l.caughtAt {
+		l.behindSince = time.Time{}
+	}
 	l.caught = true
 	l.caughtAt = tick
 }

@@ -34,7 +34,7 @@ type noted struct {
 	id       uint64
 	node     kafkaproto.NodeID
 	match    uint64
-	behind   time.Duration
+	since    time.Time // when it last had everything; zero if it has
 	caughtUp bool
 	session  uint64 // of its broker, for which caughtUp holds
 	shipped  int64  // bytes of a snapshot, since match last changed
@@ -73,10 +73,27 @@ func (r *replicated) note() {
 		n.caughtUp, n.session = r.hasCaughtUp(id, &p)
 		r.noteReach(&n, &p)
 		if p.Match < p.LastIndexHere {
-			n.behind = time.Duration(r.ticks-r.followers.get(id).caughtAt) * tickEvery
+			n.since = r.behindSince(id)
 		}
 		r.seen.all = append(r.seen.all, n)
 	})
+}
+
+// behindSince returns when a follower that lags last had everything. The caller holds mu and leads.
+func (r *replicated) behindSince(id uint64) time.Time {
+	f := r.followers.edit(id)
+	if f.behindSince.IsZero() {
+		f.behindSince = r.e.clock.Now().Add(-time.Duration(r.ticks-f.caughtAt) * tickEvery)
+	}
+	return f.behindSince
+}
+
+// behind returns how long ago the follower had everything.
+func (n *noted) behind(now time.Time) time.Duration {
+	if n.since.IsZero() {
+		return 0
+	}
+	return max(now.Sub(n.since), 0)
 }
 
 // Followers gives the other replicas, when this broker leads the partition; what a leader has seen at its
@@ -89,12 +106,13 @@ func (p *Partition) Followers() []Follower {
 	r.seen.Lock()
 	seen := slices.Clone(r.seen.all) // looking up may wait for the disk, and a tick for the lock
 	r.seen.Unlock()
+	now := r.e.clock.Now()
 	all := make([]Follower, 0, len(seen))
 	for _, n := range seen {
 		records, bytes, err := p.log.Behind(n.match)
 		if err == nil {
 			all = append(all, Follower{
-				Node: n.node, Records: records, Bytes: bytes, Behind: n.behind, SnapshotBytes: n.shipped, Added: !r.restores(n.id),
+				Node: n.node, Records: records, Bytes: bytes, Behind: n.behind(now), SnapshotBytes: n.shipped, Added: !r.restores(n.id),
 			})
 		}
 	}

@@ -16,6 +16,8 @@ type inbox struct {
 	questions []question
 	synced    store.Ticket
 	tick      bool
+
+	quietCalls int // how many of the calls are no event for quiescence
 }
 
 // outbox holds the messages of a usual round. All groups share a few, which therefore stay in the processor's cache.
@@ -65,6 +67,15 @@ func (r *replicated) do(f func(*group.Group)) {
 	r.e.enqueue(r)
 }
 
+// doQuietly is like do, for an f that leaves the group no work. It gives the group no ticks.
+func (r *replicated) doQuietly(f func(*group.Group)) {
+	r.in.Lock()
+	r.in.calls = append(r.in.calls, f)
+	r.in.quietCalls++
+	r.in.Unlock()
+	r.e.enqueue(r)
+}
+
 // put puts a message into the inbox; the caller sees to it that the group runs.
 func (r *replicated) put(m transport.Message) {
 	r.in.Lock()
@@ -100,6 +111,7 @@ func (r *replicated) take() bool {
 	s.msgs, in.msgs = in.msgs, nil
 	s.proposals, in.proposals = in.proposals, s.proposals[:0]
 	s.calls, in.calls = in.calls, s.calls[:0]
+	s.quietCalls, in.quietCalls = in.quietCalls, 0
 	s.questions, in.questions = in.questions, s.questions[:0]
 	s.synced, in.synced = in.synced, 0
 	s.tick, in.tick = in.tick, false

@@ -14,6 +14,8 @@ type LeaderTable interface {
 	// LeaderOf is who has led a group last, and in which epoch; live is false when that broker has
 	// resigned since, or died. Without known nobody was heard of. It is called under a group's lock.
 	LeaderOf(kafkaproto.PartitionID) (node kafkaproto.NodeID, epoch kafkaproto.LeaderEpoch, live, known bool)
+	// Gone reports whether a broker is down, and not merely behind a failed link. It is called under a group's lock.
+	Gone(kafkaproto.NodeID) bool
 }
 
 // SetLeaderTable gives the engine the table, before anything comes over the transport. Without one the

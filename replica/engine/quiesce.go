@@ -22,6 +22,9 @@ import (
 // Raft ignores the Commit field of responses. It is zero if the follower has ticks. Such a follower campaigns unless it
 // receives heartbeats, so its leader sends them for quietAfter ticks after each write.
 // Any other event, such as a vote, a rejection or a call, also gives the group that many ticks.
+//
+// A leader does not wait for a voter whose broker is gone, once ticks would no longer change the ISR. Package liveness
+// wakes it when that broker is heard again, and when the remaining voters cease to be a majority.
 
 // Wake gives a quiet group ticks again: a replica may lag, or the leader must find out whether it still
 // has a majority.
@@ -33,7 +36,7 @@ func (e *Engine) Wake(id kafkaproto.PartitionID) {
 
 // noteEvents gives the group the ticks that the events of a round need. It runs before Raft sees them.
 func (r *replicated) noteEvents(in *inbox) {
-	writes, news := len(in.proposals) > 0, len(in.calls) > 0
+	writes, news := len(in.proposals) > 0, len(in.calls) > in.quietCalls
 	for i := range in.msgs {
 		switch m := &in.msgs[i].Raft; {
 		case r.noteConfirmation(m):
@@ -155,7 +158,7 @@ func (r *replicated) tickQuiescence() {
 	followersRest := r.g.Role().Leading
 	if followersRest {
 		r.g.Progress(func(id uint64, _ group.Progress) {
-			followersRest = followersRest && (id == r.self || r.followers.get(id).confirmed > 0)
+			followersRest = followersRest && (id == r.self || r.followers.get(id).confirmed > 0 || r.isGone(id))
 		})
 	}
 	r.quiescence.noteFollowers(followersRest)
@@ -183,17 +186,49 @@ func (r *replicated) mayRest() bool {
 	if !role.Ready || !r.reported || r.g.Transferring() || r.awaitsTransfer() { // only ticks end a failed transfer
 		return false
 	}
-	all := true
+	return r.replicasNeedNoTicks()
+}
+
+// replicasNeedNoTicks reports whether a majority of the voters is up to date, and the leader need not wait for any other replica.
+func (r *replicated) replicasNeedNoTicks() bool {
+	current, waits := 0, false
 	r.g.Progress(func(id uint64, p group.Progress) {
-		if node := r.nodes[id]; !p.Replicating && id != r.self || p.Match != p.LastIndexHere ||
-			p.Commit != p.LastIndexHere || !r.e.lives(node) {
-			all = false
-		}
-		if r.awaitsConfirmation(id, p.Commit) {
-			all = false
+		switch {
+		case !r.isUpToDate(id, &p):
+			waits = waits || !r.mayLeaveBehind(id, &p)
+		case !p.Learner:
+			current++
 		}
 	})
-	return all
+	return !waits && current >= int(r.quorum.Load()) // without a majority, only ticks make the leader step down
+}
+
+// isUpToDate reports whether a replica is alive and has the whole log, which is committed.
+func (r *replicated) isUpToDate(id uint64, p *group.Progress) bool {
+	hasLog := p.Match == p.LastIndexHere && p.Commit == p.LastIndexHere
+	reached := id == r.self || p.Replicating
+	return hasLog && reached && r.e.lives(r.nodes[id]) && !r.awaitsConfirmation(id, p.Commit)
+}
+
+// mayLeaveBehind reports whether ticks would do nothing for a replica until its broker returns. That return wakes the
+// leader only for a voter.
+func (r *replicated) mayLeaveBehind(id uint64, p *group.Progress) bool {
+	f := r.followers.get(id)
+	leavesISR := p.Match < p.LastIndexHere && r.isInSync(id, p)
+	sending := f.reserves() || f.shipDeadline > 0
+	return !p.Learner && !leavesISR && !sending && r.isGone(id)
+}
+
+// isGone reports whether a replica's broker is down for all brokers. One behind a failed link still campaigns, so the
+// other followers have ticks and need heartbeats. A managed group, of which there is one, always waits for its replicas.
+func (r *replicated) isGone(id uint64) bool {
+	node, known := r.nodes[id]
+	if r.managed || !known || !r.e.isDead(node) {
+		return false
+	}
+
+	table := r.e.leaderTable()
+	return table == nil || table.Gone(node)
 }
 
 // awaitsConfirmation reports whether a quiescent follower may lack a commit index.

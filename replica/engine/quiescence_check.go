@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/sluicelog/sluice/replica/group"
 )
@@ -63,9 +64,20 @@ func (r *replicated) pendingWork() string {
 	r.g.Progress(func(id uint64, p group.Progress) {
 		f := r.followers.get(id)
 		unconfirmed := f.confirmed > 0 && f.confirmed < p.Commit
-		if p.Match < r.g.Tail() || unconfirmed || len(f.held) > 0 {
+		lacks := p.Match < r.g.Tail() || unconfirmed
+		excused := r.isGone(id) || r.hasCalls() // the wake for a broker's return may be waiting
+		switch {
+		case p.Match < r.g.Tail() && slices.Contains(r.lead.Load().InSync, r.nodes[id]):
+			work = fmt.Sprintf("replica %d in the ISR, although it lags", id)
+		case (lacks && !excused) || len(f.held) > 0:
 			work = fmt.Sprintf("entries or a commit index that replica %d lacks", id)
 		}
 	})
 	return work
+}
+
+func (r *replicated) hasCalls() bool {
+	r.in.Lock()
+	defer r.in.Unlock()
+	return len(r.in.calls) > r.in.quietCalls
 }

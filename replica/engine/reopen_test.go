@@ -60,6 +60,8 @@ type leaders struct {
 	live  bool
 }
 
+func (*leaders) Gone(kafkaproto.NodeID) bool { return true }
+
 func (l *leaders) LeaderOf(kafkaproto.PartitionID) (kafkaproto.NodeID, kafkaproto.LeaderEpoch, bool, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -76,6 +76,8 @@ type replicated struct {
 		synced    store.Ticket
 		tick      bool
 		missed    int // ticks since the one that is waiting
+
+		quietCalls int
 	}
 
 	mu        groupLock
@@ -516,7 +518,12 @@ func (r *replicated) end(err error) {
 
 // unreachable has the group probe the replicas on a broker to which messages were lost.
 func (r *replicated) unreachable(to kafkaproto.NodeID) {
-	r.do(func(g *group.Group) {
+	do := r.do
+	if r.e.isDead(to) { // Every heartbeat to it is lost, so the group would never become idle.
+		do = r.doQuietly
+	}
+
+	do(func(g *group.Group) {
 		for id, node := range r.nodes {
 			if node == to {
 				g.ReportUnreachable(id)

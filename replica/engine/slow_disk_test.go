@@ -306,3 +306,5 @@ func TestFailedTransferDoesNotBlameTheDiskLater(t *testing.T) {
 		}
 	})
 }
+
+func (fabricLeaders) Gone(kafkaproto.NodeID) bool { return true }

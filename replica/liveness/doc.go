@@ -86,6 +86,7 @@
 //
 //   - A follower may sleep only while Leader names its raft leader, in its term, as live. A leader that
 //     died before it told of itself is in no table, and only the group's own clock finds that out.
+//   - A leader may sleep without a voter only while that is Gone and the others are a majority. It is woken when either ends.
 //   - When a broker is not Up, a group whose leader was there forgets the leader (raft's ForgetLeader) on
 //     its own campaign and on the first vote that it is asked for.
 //   - A campaign is void when the group is in a later term by then. A group that was told to campaign

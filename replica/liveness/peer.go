@@ -171,7 +171,10 @@ func (m *Machine) up(p *peer) {
 }
 
 func (m *Machine) down(now time.Time, p *peer, why Reason) {
-	p.up, p.settled, p.lagging = false, true, nil
+	p.up, p.settled = false, true
+	if !p.relayed {
+		p.lagging = nil
+	}
 	m.out.Peers = append(m.out.Peers, PeerChange{Node: p.node, Incarnation: p.incarnation, Reason: why})
 	if p.relayed {
 		m.out.Relayed = append(m.out.Relayed, RelayChange{Node: p.node, Alive: true})

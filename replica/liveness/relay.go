@@ -44,6 +44,9 @@ func (m *Machine) Alive(node kafkaproto.NodeID) bool {
 
 func (p *peer) alive() bool { return p.up || p.relayed }
 
+// Gone reports whether a broker is heard neither directly nor through a relay. Without relays that is never known.
+func (m *Machine) Gone(node kafkaproto.NodeID) bool { return m.detour.enabled && !m.Alive(node) }
+
 // AliveLeader is like Leader, but Live also holds for a leader that is heard only through a relay.
 func (m *Machine) AliveLeader(group kafkaproto.PartitionID) (Leader, bool) {
 	e := m.table[group]
@@ -171,6 +174,9 @@ func (m *Machine) receiveRelayed(now time.Time, hop *peer, f *frame) {
 func (m *Machine) setRelayed(p *peer, relayed bool) {
 	if p.relayed != relayed && !p.up {
 		m.out.Relayed = append(m.out.Relayed, RelayChange{Node: p.node, Alive: relayed})
+		if relayed { // It is no longer gone, and will campaign.
+			m.lookForLag(p)
+		}
 	}
 	p.relayed = relayed
 }

@@ -289,6 +289,13 @@ func (m *Member) LeaderOf(id kafkaproto.PartitionID) (n kafkaproto.NodeID, epoch
 	return lead.Node, lead.Term, lead.Live, known
 }
 
+// Gone implements engine.LeaderTable.
+func (m *Member) Gone(n kafkaproto.NodeID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.machine.Gone(n)
+}
+
 // Up reports whether a broker is alive and the link to it works.
 func (m *Member) Up(n kafkaproto.NodeID) bool {
 	m.mu.Lock()
