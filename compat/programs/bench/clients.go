@@ -38,7 +38,8 @@ type clientRow struct {
 
 func clientRows() (rows []clientRow) {
 	add := func(clients []string, r clientRow) {
-		for _, r.client = range clients {
+		for _, client := range clients {
+			r.client = client
 			rows = append(rows, r)
 		}
 	}

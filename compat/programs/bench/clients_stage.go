@@ -22,6 +22,8 @@ const (
 	growthRecords = 150_000
 	// warmUpRate replaces the rate of a light load in the warm-up, which would otherwise reach the JVM's thresholds too slowly.
 	warmUpRate = 4000
+	// compilerNice gives a compiler thread nine times the weight of another.
+	compilerNice = -10
 	// volumeSlack is the memory of a volume beyond what its bandwidth can fill in a run.
 	volumeSlack = 700e6
 )
@@ -155,11 +157,24 @@ func (s *clientStage) backlog(sys *system) (string, error) {
 	return topic, nil
 }
 
+// dropBacklogs deletes those topics. A group thus never reads one that is old enough to have left the page cache.
+func (s *clientStage) dropBacklogs() error {
+	for sys, topic := range s.backlogs {
+		delete(s.backlogs, sys)
+		if err := sys.deleteTopic(topic); err != nil {
+			return err
+		}
+		if err := sys.awaitFreedSpace(topic); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // warmUp runs the rows on Kafka until its compilers are idle, and grows Sluice's write-ahead log.
 func (s *clientStage) warmUp(rows []clientRow) error {
 	if s.kafka {
-		kafka := s.systems[1]
-		if _, err := warmUntilCompiled(kafka, s.warmUpSteps(kafka, rows), s.warm); err != nil {
+		if err := s.compileKafka(s.systems[1], rows); err != nil {
 			return err
 		}
 	}
@@ -172,11 +187,23 @@ func (s *clientStage) warmUp(rows []clientRow) error {
 	return errors.Join(err, s.volumes.trim())
 }
 
+// compileKafka lets the compilers go first during the warm-up. Among hundreds of busy threads they would need much longer.
+func (s *clientStage) compileKafka(kafka *system, rows []clientRow) error {
+	if err := kafka.niceCompilers(compilerNice); err != nil {
+		progress("failed to favour Kafka's compilers, so they need a longer -warm: %v", err)
+	}
+
+	_, err := warmUntilCompiled(kafka, s.warmUpSteps(kafka, rows), s.warm)
+	return errors.Join(err, kafka.niceCompilers(0), s.dropBacklogs())
+}
+
 // warmUpSteps takes the rows client by client, so that even a short warm-up has each kind of load.
 func (s *clientStage) warmUpSteps(kafka *system, rows []clientRow) (steps []warmUpStep) {
 	for _, client := range defaultClients {
 		for _, r := range rows {
-			coveredByGroup := r.rate > 0 && !r.consumes && slices.Contains(rows, clientRow{client: client, produces: true, consumes: true, rate: r.rate})
+			withGroup := r
+			withGroup.consumes = true
+			coveredByGroup := r != withGroup && slices.Contains(rows, withGroup)
 			if r.client != client || coveredByGroup {
 				continue
 			}
@@ -195,6 +222,12 @@ func (s *clientStage) warmUpSteps(kafka *system, rows []clientRow) (steps []warm
 
 // measureRow alternates the systems, and which of them begins a pair.
 func (s *clientStage) measureRow(t *table, r clientRow) error {
+	if !r.readsBacklog() {
+		if err := s.dropBacklogs(); err != nil {
+			return err
+		}
+	}
+
 	results := make([][]clientResult, len(s.systems))
 	for pair := range s.pairs {
 		for turn := range s.systems {

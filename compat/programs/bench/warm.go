@@ -2,9 +2,12 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
+	"syscall"
 	"time"
 )
 
@@ -31,12 +34,24 @@ func (s *system) compilerSeconds() (float64, error) {
 }
 
 func compilerTimeIn(tasks string) (cpuTime, error) {
-	threads, err := os.ReadDir(tasks)
-	if err != nil {
-		return cpuTime{}, err
-	}
+	threads, err := compilerThreadsIn(tasks)
 
 	var total cpuTime
+	for _, used := range threads {
+		total.user += used.user
+		total.system += used.system
+	}
+	return total, err
+}
+
+// compilerThreadsIn returns the CPU time of each compiler thread of a process, by the thread's id.
+func compilerThreadsIn(tasks string) (map[int]cpuTime, error) {
+	threads, err := os.ReadDir(tasks)
+	if err != nil {
+		return nil, err
+	}
+
+	compilers := make(map[int]cpuTime)
 	for _, thread := range threads {
 		stat, err := os.ReadFile(filepath.Join(tasks, thread.Name(), "stat"))
 		if err != nil { // The thread has ended.
@@ -46,14 +61,30 @@ func compilerTimeIn(tasks string) (cpuTime, error) {
 			continue
 		}
 
+		id, idErr := strconv.Atoi(thread.Name())
 		used, err := statTime(stat)
-		if err != nil {
-			return cpuTime{}, err
+		if err := errors.Join(idErr, err); err != nil {
+			return nil, err
 		}
-		total.user += used.user
-		total.system += used.system
+		compilers[id] = used
 	}
-	return total, nil
+	return compilers, nil
+}
+
+// niceCompilers sets the nice value of the brokers' compiler threads. Lowering it needs root.
+func (s *system) niceCompilers(nice int) error {
+	for _, b := range s.brokers {
+		threads, err := compilerThreadsIn(fmt.Sprintf("/proc/%d/task", b.pid()))
+		if err != nil {
+			return err
+		}
+		for id := range threads {
+			if err := syscall.Setpriority(syscall.PRIO_PROCESS, id, nice); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // compilerSample is the compilers' CPU time at a time of the warm-up.

@@ -31,6 +31,7 @@
 //
 // Package compat/rigs/producers runs the same programs with the option keyed. Such an application only writes, in the order of
 // its input and with N modulo 60 as the key. Its client has no setting but the address, so it also chooses the partition.
+// The loads of the benchmark share the scripts in apps and those Go producers; see apps/start.
 //
 // Goroutines: one that writes the numbers, and one that reads the output of each program. The test's cleanup waits for them.
 package drill
