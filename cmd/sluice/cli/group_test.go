@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -58,6 +59,26 @@ func TestTimeLag(t *testing.T) {
 		out := f.ok("", "group", "describe", "g", "-o", "jsonl")
 		if !strings.Contains(out, `"lag":1,"lag_ms":17`) {
 			t.Errorf("an age since 1970 has 13 digits and begins with 17 or 18: %s", out)
+		}
+	})
+}
+
+// TestTimeLagOfManyPartitions needs more than one reader.
+func TestTimeLagOfManyPartitions(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		const partitions = 120
+		f := start(t)
+		f.ok("", "topic", "create", "orders", "-p", fmt.Sprint(partitions), "--config", "message.timestamp.before.max.ms=9223372036854775807")
+		var records strings.Builder
+		for p := range partitions {
+			fmt.Fprintf(&records, "%d 1000 a\n", p)
+		}
+		f.ok(records.String(), "produce", "orders", "-f", `%p %T %v\n`)
+		f.ok("", "group", "seek", "g", "--topic", "orders", "--to", "start")
+
+		out := f.ok("", "group", "describe", "g", "-o", "jsonl")
+		if known := strings.Count(out, `"lag":1,"lag_ms":1`); known != partitions {
+			t.Errorf("%d of %d partitions have a time lag: %.500s", known, partitions, out)
 		}
 	})
 }

@@ -122,6 +122,10 @@ func (g *Detail) addUnread(ctx context.Context, c *ops.Client, now time.Time) {
 	if len(behind) == 0 {
 		return
 	}
+	if len(behind) > partitionsPerReader && !roundtrip.Far(ctx) {
+		behind.addUnreadInParts(ctx, c, now)
+		return
+	}
 
 	// Most partitions have no open transaction, so their reader starts before that is known.
 	committed, err := behind.reader(ctx, c, kgo.ReadCommitted())
@@ -210,6 +214,10 @@ func (l lagging) reader(ctx context.Context, c *ops.Client, isolation kgo.Isolat
 func (l lagging) addTimeLag(ctx context.Context, reader *ops.Client, now time.Time) {
 	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
+	l.readAges(ctx, reader, now)
+}
+
+func (l lagging) readAges(ctx context.Context, reader *ops.Client, now time.Time) {
 	for pending := maps.Clone(l); len(pending) > 0 && ctx.Err() == nil; {
 		reader.PollFetches(ctx).EachPartition(func(got kgo.FetchTopicPartition) {
 			p := ops.Partition{Topic: got.Topic, Number: got.Partition}
