@@ -77,7 +77,7 @@ func (l *Log) Release(urgency Urgency, last SegmentID) error {
 		return err
 	}
 	if urgency == Urgent {
-		l.urgent.Add(1)
+		l.hurry()
 		defer l.urgent.Add(-1)
 	}
 	l.maintenance.Lock()
@@ -91,7 +91,7 @@ func (l *Log) Bypass() error {
 	l.mu.bypassed = true
 	l.mu.Unlock()
 
-	l.urgent.Add(1)
+	l.hurry()
 	defer l.urgent.Add(-1)
 	l.maintenance.Lock()
 	defer l.maintenance.Unlock()

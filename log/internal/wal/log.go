@@ -177,6 +177,7 @@ func New(o Options) *Log {
 	l := &Log{o: o, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	l.mu.ioMutex, l.maintenance.ioMutex = make(ioMutex, 1), make(ioMutex, 1)
 	l.allowed.changed = make(chan struct{}, 1)
+	l.load.turn = make(chan struct{}, 1)
 	l.load.heavyUntil.Store(math.MinInt64)
 	return l
 }
@@ -384,7 +385,7 @@ func (l *Log) idle() bool {
 // Stop ends the background goroutine and closes the files. With checkpoint set, it also syncs all segments and
 // removes the files.
 func (l *Log) Stop(checkpoint bool) error {
-	l.urgent.Add(1)
+	l.hurry()
 	close(l.stop)
 	l.running.Wait()
 	l.maintenance.Lock()

@@ -1,36 +1,53 @@
 package wal
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
-
-	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
 	// spreadOver is the part of the active file, and of the time that it should take to fill, within which a checkpoint starts
 	// all of its writes. The rest is left for the sync.
 	spreadOver = 0.85
-	spreadStep = time.Millisecond
 	// heavySize is the file size from which a file that fills quickly means a heavy load.
 	heavySize = 16 << 20
 )
 
 // load is what a checkpoint knows of the commits, without waiting for their lock.
 type load struct {
-	percent    atomic.Int64 // how full the active file is
-	heavyUntil atomic.Int64 // on the monotonic clock
-	growing    atomic.Bool  // by a checkpoint
-	extending  atomic.Bool  // the last commit has extended a file that is far below its limit
+	percent    atomic.Int64  // how full the active file is
+	awaited    atomic.Int64  // the percentage at which the checkpoint's next turn begins
+	turn       chan struct{} // makes awaitTurn look again
+	heavyUntil atomic.Int64  // on the monotonic clock
+	growing    atomic.Bool   // by a checkpoint
+	extending  atomic.Bool   // the last commit has extended a file that is far below its limit
 }
 
 // observe takes the active file, which may be nil. The caller holds Log.mu.
 func (d *load) observe(f *file) {
-	if f == nil || f.full || f.broken {
-		d.percent.Store(100)
-	} else {
-		d.percent.Store(100 * f.used() / f.capacity())
+	percent := int64(100)
+	if f != nil && !f.full && !f.broken {
+		percent = 100 * f.used() / f.capacity()
 	}
+
+	d.percent.Store(percent)
+	if percent >= d.awaited.Load() {
+		d.signal()
+	}
+}
+
+func (d *load) signal() {
+	select {
+	case d.turn <- struct{}{}:
+	default:
+	}
+}
+
+// hurry ends the pauses of checkpoints, until the caller lowers urgent again.
+func (l *Log) hurry() {
+	l.urgent.Add(1)
+	l.load.signal()
 }
 
 // Heavy reports whether checkpoints follow each other within seconds. Each of them writes the buffered appends of its segments.
@@ -50,9 +67,21 @@ func (l *Log) awaitTurn(s schedule, i, n int) {
 	}
 
 	due := spreadOver * float64(i) / float64(n)
-	for l.o.Priority != nil && l.urgent.Load() == 0 && float64(l.load.percent.Load()) < 100*due &&
-		float64(l.o.Clock.Steady()-s.began) < float64(s.expected)*due {
-		task.Pause(l.o.Clock, spreadStep, l.stop)
+	wait := s.began + time.Duration(due*float64(s.expected)) - l.o.Clock.Steady()
+	if l.o.Priority == nil || wait <= 0 {
+		return
+	}
+
+	percent := int64(math.Ceil(100 * due))
+	l.load.awaited.Store(percent)
+	late := make(chan struct{})
+	defer l.o.Clock.AfterFunc(wait, func() { close(late) }).Stop()
+	for l.urgent.Load() == 0 && l.load.percent.Load() < percent {
+		select {
+		case <-l.load.turn:
+		case <-late:
+			return
+		}
 	}
 }
 

@@ -52,7 +52,7 @@ func newSpreadRig(t *testing.T, fail error, changes ...func(*Options)) *spreadRi
 // want checks how many segments are being written, and whether they are synced.
 func (r *spreadRig) want(t *testing.T, least, most int32) {
 	t.Helper()
-	synctest.Sleep(2 * spreadStep)
+	synctest.Wait()
 	started, synced := r.started.Load(), r.synced.Load()
 	if ended := least == spreadSegments; started < least || started > most || (synced == spreadSegments) != ended || (r.checkpoints.Load() == 1) != ended {
 		t.Fatalf("%d segments written, want %d to %d; %d synced; %d checkpoints", started, least, most, synced, r.checkpoints.Load())
@@ -88,7 +88,7 @@ func TestUrgentReleaseEndsTheSpreading(t *testing.T) {
 		r := newSpreadRig(t, nil)
 		r.want(t, 1, 1)
 		began := time.Now()
-		if check(t, r.Release(Urgent, SegmentID{})); time.Since(began) > spreadStep {
+		if check(t, r.Release(Urgent, SegmentID{})); time.Since(began) > 0 {
 			t.Errorf("the release took %v", time.Since(began))
 		}
 		r.want(t, spreadSegments, spreadSegments)
