@@ -239,12 +239,12 @@ func readGrowing(r io.Reader, b []byte, n int, stall *guard) ([]byte, error) {
 	return b, nil
 }
 
-// readSteps fills b. Each step has the guard's whole time: slow is not stalled.
+// readSteps fills b. Each step has the guard's whole time: slow is not stalled. A step also takes all else that has arrived.
 func readSteps(r io.Reader, b []byte, stall *guard) error {
 	for len(b) > 0 {
 		stall.arm()
-		n := min(len(b), stepSize)
-		if _, err := io.ReadFull(r, b[:n]); err != nil {
+		n, err := io.ReadAtLeast(r, b, min(len(b), stepSize))
+		if err != nil {
 			return unexpected(err)
 		}
 		b = b[n:]
