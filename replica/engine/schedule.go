@@ -132,7 +132,11 @@ func (e *Engine) next(wait bool) *replicated {
 	}
 	r := s.queue[0]
 	s.queue[0] = nil
-	s.queue = s.queue[1:]
+	if len(s.queue) == 1 {
+		s.queue = s.queue[:0] // the next group uses its place
+	} else {
+		s.queue = s.queue[1:]
+	}
 	s.signalLocked()
 	return r
 }
