@@ -28,8 +28,12 @@ func (c *readContext) noteHeartbeat(m *raftdata.Message) {
 	}
 }
 
-// checkReadContext rejects a heartbeat response whose context Raft would count although this leader has not sent it.
+// checkReadContext rejects a heartbeat response whose context Raft would count although this leader has not sent it,
+// and a request without the entry in which Raft expects its context.
 func (g *Group) checkReadContext(m *raftdata.Message) error {
+	if m.Type == raftdata.MsgReadIndex && len(m.Entries) == 0 {
+		return fmt.Errorf("ReadIndex request for %s has no context", g.log.TP())
+	}
 	if m.Type != raftdata.MsgHeartbeatResp || len(m.Context) == 0 {
 		return nil
 	}

@@ -91,3 +91,14 @@ func TestFollowerEchoesAnyReadContext(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaderRejectsReadIndexWithoutContext(t *testing.T) {
+	w, leader, _ := laggingWorld(t)
+	request := raftdata.Message{Type: raftdata.MsgReadIndex, From: w.member(2).id, To: leader.id}
+	if err := leader.group.Step(&transport.Message{Raft: request}); err == nil {
+		t.Error("a request without a context was accepted")
+	}
+
+	request.Entries = []raftdata.Entry{{Data: []byte("read")}}
+	w.must(leader.group.Step(&transport.Message{Raft: request}))
+}
