@@ -104,10 +104,11 @@ func (l *Log) writeLocked(b batch.Batch, index uint64, awaited bool, nowMs int64
 		t.streak = 0
 	}
 	t.streak = min(t.streak+1, busyAppends)
+	overflowed := awaited && t.bypass // The round will sync the segment, and so write these appends in one piece.
 	switch busy := t.streak == busyAppends || l.store.o.knobs.manual; {
 	case l.config.Load().Essential:
 		err = l.store.WithBallast(func() error { return active.Append(b, index) })
-	case logged && busy && b.BaseOffset() >= t.early:
+	case (logged || overflowed) && busy && b.BaseOffset() >= t.early:
 		buffered, err = true, active.AppendBuffered(b, index)
 	default:
 		err = active.Append(b, index)

@@ -43,6 +43,25 @@ func TestBufferedAppendsAreReadableAndSurviveCrashes(t *testing.T) {
 	}
 }
 
+func TestAppendsAfterAnOverflowAreBufferedUntilTheirSync(t *testing.T) {
+	large := strings.Repeat("x", maxTailBytes)
+	for _, kind := range []vfs.CrashKind{vfs.KillCrash, vfs.PowerCrash} {
+		r := newWALRig(t, 1)
+		l := r.strict(1)
+		if appendTo(t, l, values(1, large)); buffered(l) != 0 {
+			t.Fatal("the append that overflows is buffered")
+		}
+		if appendTo(t, l, values(1, "a")); buffered(l) == 0 {
+			t.Fatal("the next append is not buffered")
+		}
+
+		if r.write(l, "b"); buffered(l) != 0 {
+			t.Fatalf("the round has left %d bytes in memory", buffered(l))
+		}
+		r.wantAfter(kind, large, "a", "b")
+	}
+}
+
 func TestOnlyBusyLogsAreBuffered(t *testing.T) {
 	clk := clock.NewManual(testStart)
 	o := testOptions(t, vfs.PowerLoss(1), clk)
