@@ -14,7 +14,7 @@ go_bench() {
 
 measure() {
   case $1 in
-  clients) bin/bench -clients -pairs 2 -warm 4m "${more[@]}" 2>&1 | tee bin/clients.txt ;;
+  clients) bin/bench -clients -pairs 3 -warm 7m "${more[@]}" 2>&1 | tee bin/clients.txt ;;
   local) bin/bench -manual -spell 3s -warm 20m -samples 5 -gb 5 -relaxed=false -catch-up 0 -paced 0 -steady-pairs 3 "${more[@]}" ;;
   requests) bin/bench -only '^requests' "${more[@]}" ;;
   storm) TMPDIR=/dev/shm bin/bench -only storm -kafka=false -with sluice.memory.limit.bytes=1073741824 "${more[@]}" ;;
