@@ -147,7 +147,7 @@ func (r *replicated) acknowledgeBacklog(m *raftdata.Message) {
 	}
 }
 
-// tickBacklogs ends the backlogs of followers that have caught up. The caller holds mu.
+// tickBacklogs ends the backlogs of followers that have caught up or are gone. The caller holds mu.
 func (r *replicated) tickBacklogs() {
 	var ended []uint64
 	for _, f := range r.followers {
@@ -159,7 +159,7 @@ func (r *replicated) tickBacklogs() {
 		_, member := r.nodes[f.id]
 		switch {
 		case len(f.held) > 0:
-		case member && r.g.Role().Leading && r.lags(f.id):
+		case member && r.g.Role().Leading && r.lags(f.id) && !r.isGone(f.id):
 			// Credit that is saved while the follower does not respond would let a burst through.
 			b.credit, b.written = 0, r.p.written.Load()
 		default:

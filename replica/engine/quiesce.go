@@ -223,12 +223,14 @@ func (r *replicated) mayLeaveBehind(id uint64, p *group.Progress) bool {
 // other followers have ticks and need heartbeats. A managed group, of which there is one, always waits for its replicas.
 func (r *replicated) isGone(id uint64) bool {
 	node, known := r.nodes[id]
-	if r.managed || !known || !r.e.isDead(node) {
+	if r.managed || !known || r.e.lives(node) {
 		return false
 	}
 
-	table := r.e.leaderTable()
-	return table == nil || table.Gone(node)
+	if table := r.e.leaderTable(); table != nil { // It also knows of a broker that has been down since this one started.
+		return table.Gone(node)
+	}
+	return r.e.isDead(node)
 }
 
 // awaitsConfirmation reports whether a quiescent follower may lack a commit index.

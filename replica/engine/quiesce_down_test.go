@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"strings"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -62,6 +63,29 @@ func TestQuiescentWithoutDeadFollower(t *testing.T) {
 		time.Sleep(time.Hour)
 		if lag := p.Followers()[1]; lag.Records != 2 || lag.Behind < time.Hour+fabricLagMax {
 			t.Errorf("after an hour, the follower's lag is %+v", lag)
+		}
+	})
+}
+
+func TestQuiescentAfterFollowerDiesInItsBacklog(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		f.allUp()
+		f.isolate(3, true)
+		for range 40 {
+			mustCommit(t, p, strings.Repeat("x", 200<<10))
+		}
+		time.Sleep(2 * time.Second)
+
+		defer f.slowSyncs(time.Second, 3)()
+		f.isolate(3, false)
+		time.Sleep(time.Second)
+		if got := f.at(3).LogEnd(); got == 0 || got == p.LogEnd() {
+			t.Fatalf("the follower is at %d of %d, and so not within its backlog", got, p.LogEnd())
+		}
+
+		f.lose(3)
+		if !f.leaderRests(fabricLagMax+2*time.Second, 3) {
+			t.Error("the leader keeps the backlog of a dead follower")
 		}
 	})
 }

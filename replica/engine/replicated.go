@@ -519,7 +519,7 @@ func (r *replicated) end(err error) {
 // unreachable has the group probe the replicas on a broker to which messages were lost.
 func (r *replicated) unreachable(to kafkaproto.NodeID) {
 	do := r.do
-	if r.e.isDead(to) { // Every heartbeat to it is lost, so the group would never become idle.
+	if !r.e.lives(to) { // Every heartbeat to it is lost, so the group would never become idle.
 		do = r.doQuietly
 	}
 

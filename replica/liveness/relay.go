@@ -45,7 +45,10 @@ func (m *Machine) Alive(node kafkaproto.NodeID) bool {
 func (p *peer) alive() bool { return p.up || p.relayed }
 
 // Gone reports whether a broker is heard neither directly nor through a relay. Without relays that is never known.
-func (m *Machine) Gone(node kafkaproto.NodeID) bool { return m.detour.enabled && !m.Alive(node) }
+func (m *Machine) Gone(node kafkaproto.NodeID) bool {
+	p := m.peers[node]
+	return p != nil && p.member && p.settled && m.detour.enabled && !m.Alive(node)
+}
 
 // AliveLeader is like Leader, but Live also holds for a leader that is heard only through a relay.
 func (m *Machine) AliveLeader(group kafkaproto.PartitionID) (Leader, bool) {

@@ -23,6 +23,7 @@ func TestQuiescenceWithBrokerDown(t *testing.T) {
 		"failed link":    {crash, (*sparseTopic).restartBehindFailedLink},
 		"second failure": {crash, (*sparseTopic).loseOtherFollower},
 		"leader failure": {crash, (*sparseTopic).loseLeader},
+		"start without":  {(*sparseTopic).startWithoutFollower, (*sparseTopic).restartFollower},
 	}
 
 	for name, scenario := range scenarios {
@@ -49,6 +50,16 @@ func (s *sparseTopic) restartFollower() {
 	s.w.broker(3).start()
 	s.wantInSync(1, 1, 2, 3)
 	s.wantQuiescent()
+}
+
+// startWithoutFollower leaves two brokers that have never heard the third.
+func (s *sparseTopic) startWithoutFollower() {
+	for _, b := range s.w.brokers {
+		b.crash(vfs.PowerCrash)
+	}
+	s.w.broker(1).start()
+	s.w.broker(2).start()
+	s.wait(5 * time.Second)
 }
 
 // muteFollower loses what broker 3 sends, but not what it receives.
