@@ -119,14 +119,14 @@ func (h *host) giveUp() {
 	defer w.mu.Unlock()
 
 	for c := range h.conns {
-		at := w.memory.vanishedAt(c.dialed)
+		at := w.own.vanishedAt(c.dialed)
 		if c.opened.After(at) && time.Since(at) < tolerateFor {
 			return
 		}
 	}
 
 	for c := range h.conns {
-		w.memory.add(c.dialed)
+		w.noteVanished(c.dialed)
 		c.abandoned.Store(true)
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
 			_ = tcp.SetLinger(0) // Otherwise the kernel would deliver an old request if the machine returned.

@@ -27,3 +27,18 @@ func TestClientsShareVanishedAddresses(t *testing.T) {
 		}
 	})
 }
+
+func TestAnotherClientsLossKeepsTheTolerance(t *testing.T) {
+	inBubble(t, "retry", func(_ *testing.T, f fixture) {
+		first, _ := f.dial("broker")
+		f.setDials(never, nil)
+		f.timesOut(first.Read, 4*time.Second, 6*time.Second)
+
+		f.setDials(time.Millisecond, nil)
+		near, far := f.dial("broker")
+		f.setDials(never, nil)
+		time.Sleep(time.Second)
+		f.watched.memory.add("broker")
+		f.receive(near, far, 1, 50*time.Second)
+	})
+}

@@ -41,6 +41,8 @@ type watcher struct {
 	under   network.Network
 	dropped func(context.Context, string) bool // or nil
 	memory  *Memory
+	// own has only this watcher's part of memory. Another client's loss must not end the tolerance for its retries.
+	own Memory
 
 	mu    sync.Mutex
 	hosts map[string]*host // by IP address and port, which several names may share
@@ -69,13 +71,18 @@ func (w *watcher) Dial(ctx context.Context, dialer net.Dialer, address string) (
 	if err != nil {
 		// franz-go repeats a dial that has timed out, before it tries another broker.
 		if took > probeLimit+w.allowance && isSilence(err) {
-			w.memory.add(address)
+			w.noteVanished(address)
 		}
 		return nil, err
 	}
 
 	w.allowance = 2 * took
 	return w.adoptLocked(opened, address), nil
+}
+
+func (w *watcher) noteVanished(address string) {
+	w.own.add(address)
+	w.memory.add(address)
 }
 
 // limitOf returns the time for a dial, or 0 to leave it to the caller.
