@@ -16,6 +16,9 @@ import (
 // quadratic.
 const partitionsPerReader = 100
 
+// leastPartTime is the time that a reader gets even if many others follow it.
+const leastPartTime = 250 * time.Millisecond
+
 // addUnreadInParts is addUnread for more partitions than one near reader should have.
 func (l lagging) addUnreadInParts(ctx context.Context, c *ops.Client, now time.Time) {
 	decided := l.addBlockers(ctx, c)
@@ -29,7 +32,9 @@ func (l lagging) addTimeLagInParts(ctx context.Context, c *ops.Client, isolation
 	ctx, cancel := ops.Optional(ctx)
 	defer cancel()
 
-	for _, part := range l.parts() {
+	deadline, _ := ctx.Deadline()
+	parts := l.parts()
+	for i, part := range parts {
 		if ctx.Err() != nil {
 			return
 		}
@@ -37,7 +42,11 @@ func (l lagging) addTimeLagInParts(ctx context.Context, c *ops.Client, isolation
 		if err != nil {
 			return
 		}
-		part.readAges(ctx, reader, now)
+
+		// A partition that does not respond must leave time for the later parts.
+		share, end := context.WithTimeout(ctx, max(time.Until(deadline)/time.Duration(len(parts)-i), leastPartTime))
+		part.readAges(share, reader, now)
+		end()
 		reader.Close()
 	}
 }
