@@ -119,7 +119,7 @@ func (r clientRow) describe(c clientResult) string {
 func (s settings) clientConditions() string {
 	return fmt.Sprintf("Kafka 4.4.0 warmed up for at most %s, or half of that on the volumes. Its JIT compilers' CPU time is excluded.\n"+
 		"%d brokers, %d partitions, %d replicas, keyed records of %d random bytes. Clients have their defaults, and a group has one member.\n"+
-		"%s There, a rate includes a final sync. Sluice with its defaults and %q.",
+		"%s There, a rate includes a final sync, and Kafka's volumes are synced all the time. Sluice with its defaults and %q.",
 		s.warm, clientBrokers, clientPartitions, clientBrokers, clientRecordBytes, s.volume.disk(), s.with)
 }
 
