@@ -22,7 +22,7 @@ const comparisonHeader = "| load | unit | Sluice | Kafka | ratio |"
 // moreIsBetter has the units that a comparison may use.
 var moreIsBetter = map[string]bool{
 	"records/s": true, "MB/s": true, "MiB/s": true,
-	"p50 ms": false, "p99 ms": false, "s": false, "MB": false,
+	"p50 ms": false, "p99 ms": false, "s": false, "MB": false, "CPU ms": false,
 }
 
 // comparison is a row of the benchmark page.
