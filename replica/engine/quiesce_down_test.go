@@ -1,8 +1,8 @@
 package engine
 
 import (
-	"strings"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
