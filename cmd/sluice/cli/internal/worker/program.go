@@ -42,7 +42,12 @@ func Program(args, environ []string, stdout, stderr io.Writer) (Handler, error) 
 			cmd.Env = append(cmd.Env, envPrefix+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+"="+value)
 		}
 		cmd.SysProcAttr, cmd.WaitDelay = processAttributes(), killAfter
-		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
+		cmd.Cancel = func() error {
+			if j.locked.Err() != nil { // A SIGTERM could start the job's clean-up before the kill arrives.
+				return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+			}
+			return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
+		}
 		runtime.LockOSThread() // Linux sends the parent's death signal when this thread ends
 		defer runtime.UnlockOSThread()
 		if err := cmd.Start(); ctx.Err() != nil && err != nil {
