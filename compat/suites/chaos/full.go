@@ -25,6 +25,10 @@ func (w *world) fullDisk() fault {
 		if err := os.Remove(name); err != nil {
 			w.t.Error(err)
 		}
+		if w.store != nil {
+			// A full follower may have discarded a tiered replica. Until its successor votes, the next fault would be a second one.
+			w.sluice("cluster", "wait", "--healthy")
+		}
 	}}
 }
 
