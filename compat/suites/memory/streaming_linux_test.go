@@ -102,7 +102,7 @@ func TestKeyHistoryIsPaged(t *testing.T) {
 
 func TestScrapeOfManyGroups(t *testing.T) {
 	const partitions = 10
-	b, address := startWithHTTP(t, 2048)
+	b, address := startWithHTTP(t, 2048, fmt.Sprint("sluice.metrics.group.offsets=", manyGroups*partitions))
 	b.commit(manyGroups, partitions)
 	for range 2 {
 		site.Eventually(t, func() error { // A scrape leaves out the groups if the coordinators are slow.
