@@ -26,16 +26,19 @@ until_true() {
   done
 }
 
-# compile ARGUMENT...: runs Go outside the time limit of compat/run, because the time depends on the build cache.
+# building COMMAND...: runs a build outside the time limit of compat/run, because the time depends on Go's build cache.
 # Clients take turns, so that they compile a shared package once.
-compile() {
+building() {
   local status
   touch "$BROKER_DIR/compiling"
-  flock "$CACHE/go.lock" go "$@" >&2
+  flock "$CACHE/go.lock" "$@"
   status=$?
   rm "$BROKER_DIR/compiling"
   return $status
 }
+
+# compile ARGUMENT...: runs Go as such a build
+compile() { building go "$@" >&2; }
 
 # go_test PACKAGE FLAG...: compiles the tests of a folder of the repository, and runs them with these flags.
 # The tag synctests shares the build with the Makefile's tests.
