@@ -108,7 +108,8 @@ func keepServicesBehindSidecar(k *kubelet) {
 		"spec": {"containers": [{"name": "proxy", "image": "proxy"}, {"name": "sluice", "image": "sluice", "env": [
 			{"name": "KAFKA_ADVERTISED_LISTENERS", "value": "CLIENT://sluice-broker-$(POD_INDEX).mesh.svc.cluster.local:9092"}]}]}}`, nil)
 
-	helm := k.helm("template", "sluice", artifact(k.t, ".tgz"), "-nmesh", "--dry-run=server", "--set=image.repository=sluice,service.perBroker=false")
+	helm := k.helm("template", "sluice", artifact(k.t, ".tgz"), "-nmesh", "--dry-run=server", allowAnonymous,
+		"--set=image.repository=sluice,service.perBroker=false")
 	contains(k.t, k.finish(helm, true), "name: sluice-broker-0\n")
 }
 

@@ -51,8 +51,8 @@ func TestQueries(t *testing.T) {
 	rules := "groups:\n- name: queries\n  rules:\n"
 	for i, query := range queries(t) {
 		rules += fmt.Sprintf("  - {record: query%d, expr: %q}\n", i, query)
-		known := []string{"job", "instance", "le"}
-		if strings.Contains(query, "ALERTS{") { // Prometheus adds this series, with the labels of each alert.
+		known := []string{"job", "instance", "namespace", "le"} // The scrape adds the first three.
+		if strings.Contains(query, "ALERTS{") {                 // Prometheus adds this series, with the labels of each alert.
 			known = append(known, "alertname", "alertstate", "kind")
 		}
 		for _, name := range metricName.FindAllString(query, -1) {
