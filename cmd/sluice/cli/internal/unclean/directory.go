@@ -236,6 +236,17 @@ func (d *Directory) surveyPartitions(s *store.Store) (err error) {
 			return err
 		}
 	}
-	d.Survey.Others, err = s.InspectOthers()
-	return err
+	if d.Survey.Others, err = s.InspectOthers(); err != nil {
+		return err
+	}
+
+	// The journal still has the guessed start of a directory that an earlier run has set aside.
+	for _, other := range d.Survey.Others {
+		c := d.Survey.Copies[other.ID.String()]
+		if c.Problem != "" && len(c.Runs) == 0 && other.GuessedStart > 0 && c.KnownStart == other.GuessedStart {
+			c.KnownStart = other.KnownStart
+			d.Survey.Copies[other.ID.String()] = c
+		}
+	}
+	return nil
 }
