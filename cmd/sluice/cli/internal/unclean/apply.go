@@ -15,6 +15,14 @@ import (
 // Apply carries out the plan on the given directories. The metadata changes last, so that after a crash a new plan still
 // finds every unfinished partition without a majority.
 func (p *Plan) Apply(dirs []*Directory, now time.Time) error {
+	for _, d := range dirs {
+		if actions := d.keepCopies(p, true); len(actions) > 0 {
+			if err := d.change(p, actions); err != nil {
+				return fmt.Errorf("recover broker %d: %w", d.Survey.Broker, err)
+			}
+		}
+	}
+
 	for _, last := range []bool{false, true} {
 		for _, d := range dirs {
 			if last != (d.Survey.Broker == p.newest.Broker) {
@@ -35,7 +43,7 @@ type action func(*store.Store) error
 func (d *Directory) apply(p *Plan, now time.Time) error {
 	self := d.Survey.Broker
 	own := slices.DeleteFunc(slices.Clone(p.Steps), func(s Step) bool { return s.Broker != self })
-	actions := d.keepCopies(p)
+	actions := d.keepCopies(p, false)
 	if d.Survey.Member && len(own) > 0 {
 		actions = append(actions, func(*store.Store) error { return d.controller.RecordRecovery(d.command(p, own)) })
 	}
@@ -57,6 +65,12 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 		target.Append = changes
 		actions = append(actions, func(s *store.Store) error { return s.Salvage(target) })
 	}
+	return d.change(p, actions)
+}
+
+// change runs actions on the store. It first records what opening the store may erase.
+func (d *Directory) change(p *Plan, actions []action) error {
+	self := d.Survey.Broker
 	if err := d.takeLock(); err != nil {
 		return err
 	}
@@ -68,9 +82,9 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 	if len(actions) == 0 {
 		return nil
 	}
-	if !d.Survey.Member && len(own) > 0 && own[0].isMetadata() {
+	if !d.Survey.Member && len(p.Steps) > 0 && p.Steps[0].Broker == self && p.Steps[0].isMetadata() {
 		// Opening the store replaces a lost journal, which may be the only sign that producer ids must be skipped.
-		if err := salvage.MarkInterrupted(d.fs, path.Join(d.dir, own[0].Partition)); err != nil {
+		if err := salvage.MarkInterrupted(d.fs, path.Join(d.dir, p.Steps[0].Partition)); err != nil {
 			return err
 		}
 	}
@@ -88,9 +102,14 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 }
 
 // keepCopies gives the local copies that have records of their own a name under which no broker removes them.
-func (d *Directory) keepCopies(p *Plan) []action {
+// early selects the steps in which another broker raises the log start. Their copies must be kept before it does, because
+// after a crash a new plan would take their first records for deleted ones.
+func (d *Directory) keepCopies(p *Plan, early bool) []action {
 	var actions []action
 	for _, step := range p.Steps {
+		if early != (step.Broker != d.Survey.Broker && step.Start > step.KnownStart) {
+			continue
+		}
 		for _, kept := range step.SetAside {
 			if kept.Broker == d.Survey.Broker && kept.from != nil {
 				actions = append(actions, func(s *store.Store) error { return s.KeepCopy(*kept.from, kept.Directory) })
