@@ -321,7 +321,7 @@ func (s *Store) moveOutside(dir, rest string, keep keptRun) error {
 				err = s.moveTo(rest, name)
 			}
 		case end < st.Size():
-			if err = s.moveTailTo(rest, name, end, keep.End); vfs.IsUnreadable(err) {
+			if err = s.moveTailTo(rest, name, end, keep.to.offset); vfs.IsUnreadable(err) {
 				err = s.keepPrefix(rest, name, end)
 			}
 		}

@@ -170,6 +170,9 @@ func (c *copyScan) peekBatch(i int, f *vfs.SkippingReader, r *bufio.Reader, pos 
 	if malformed != nil || int64(h.Size()) > c.size-pos || h.NextOffset() > limit || termOf(h) < c.lastTerm() {
 		return nil, nil
 	}
+	if h.LeaderEpoch < -1 { // No CRC covers it, and termOf takes it for the earliest term.
+		return nil, nil
+	}
 	var b batch.Batch
 	if h.Size() <= r.Size() {
 		b, err = r.Peek(h.Size())

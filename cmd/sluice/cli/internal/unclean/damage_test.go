@@ -172,7 +172,7 @@ func (w *world) damage(f files) {
 	case 0, 1, 2:
 		at := w.rand.IntN(len(f[name]))
 		// The command rejects what looks like the version of a newer release, so these bytes stay.
-		if prefix == "journal/" && at < 32 {
+		if prefix == "journal/" && at < 32 || path.Ext(name) == ".producers" && (at == 8 || at == 9) {
 			return
 		}
 		f[name] = slices.Clone(f[name])
@@ -276,6 +276,9 @@ func (w *world) served(s Step) map[kafkaproto.Offset]batch.Batch {
 		for at := s.Start; at < s.End; {
 			r, err := l.Read(at, 1, s.End, true)
 			w.must(err)
+			if r.Len == 0 {
+				w.Fatalf("the log has no batch for the offsets %d to %d", at, s.End)
+			}
 			b := make(batch.Batch, r.Len)
 			_, err = r.File.ReadAt(b, r.Pos)
 			r.Release()
@@ -324,30 +327,46 @@ func (w *world) check(s Step, readable []batch.Batch) {
 func TestDamagedCopies(t *testing.T) {
 	run := tier.Of(t, 60, 0)
 	for seed := range run.Seeds() {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := &world{T: t, rand: rand.New(rand.NewPCG(seed, 0)), disks: make(map[kafkaproto.NodeID]*vfs.PowerFS)}
-			w.live()
-			var readable []batch.Batch
-			for _, broker := range []kafkaproto.NodeID{1, 2, 3, 4}[:1+w.rand.IntN(4)] {
-				v, faults := w.someVersion(), w.rand.IntN(4)
-				f := maps.Clone(v.files)
-				t.Logf("broker %d has %d to %d", broker, v.start, v.end)
-				for range faults {
-					w.damage(f)
-				}
-				if w.disks[broker] = w.disk(f); faults == 0 {
-					w.undamaged = append(w.undamaged, v)
-				}
-				for _, b := range w.committed {
-					if holds(f, b, func(string) bool { return true }) {
-						readable = append(readable, b)
-					}
-				}
-			}
-			w.check(w.recover(w.rand.IntN(2)*w.rand.IntN(300)), readable)
-		})
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { recoverDamagedCopies(t, seed) })
 	}
 	run.Report(t, "recoveries of a partition from damaged copies")
+}
+
+// TestRareDamage repeats seeds of TestDamagedCopies that reach what few others do.
+func TestRareDamage(t *testing.T) {
+	for name, seeds := range map[string][]uint64{
+		"an offline replica has lost its journal and its first segment": {1799457561, 1799459264, 1799459527},
+		"such a replica is set aside before a power loss":               {1799459096},
+		"the power fails after the log start has risen":                 {1799459068, 1799459237},
+		"the first batch has a negative leader epoch":                   {1799460430, 1799461033},
+	} {
+		for _, seed := range seeds {
+			t.Run(name, func(t *testing.T) { recoverDamagedCopies(t, seed) })
+		}
+	}
+}
+
+func recoverDamagedCopies(t *testing.T, seed uint64) {
+	w := &world{T: t, rand: rand.New(rand.NewPCG(seed, 0)), disks: make(map[kafkaproto.NodeID]*vfs.PowerFS)}
+	w.live()
+	var readable []batch.Batch
+	for _, broker := range []kafkaproto.NodeID{1, 2, 3, 4}[:1+w.rand.IntN(4)] {
+		v, faults := w.someVersion(), w.rand.IntN(4)
+		f := maps.Clone(v.files)
+		t.Logf("broker %d has %d to %d", broker, v.start, v.end)
+		for range faults {
+			w.damage(f)
+		}
+		if w.disks[broker] = w.disk(f); faults == 0 {
+			w.undamaged = append(w.undamaged, v)
+		}
+		for _, b := range w.committed {
+			if holds(f, b, func(string) bool { return true }) {
+				readable = append(readable, b)
+			}
+		}
+	}
+	w.check(w.recover(w.rand.IntN(2)*w.rand.IntN(300)), readable)
 }
 
 // TestRecoveryKeepsOutage checks that the start after a recovery still aborts what a power loss has left open.
