@@ -1,6 +1,7 @@
 package unclean
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -14,7 +15,13 @@ import (
 
 // Apply carries out the plan on the given directories. The metadata changes last, so that after a crash a new plan still
 // finds every unfinished partition without a majority.
-func (p *Plan) Apply(dirs []*Directory, now time.Time) error {
+func (p *Plan) Apply(dirs []*Directory, now time.Time) (err error) {
+	defer func() {
+		for _, d := range dirs {
+			err = errors.Join(err, d.endChanges())
+		}
+	}()
+
 	for _, d := range dirs {
 		if actions := d.keepCopies(p, true); len(actions) > 0 {
 			if err := d.change(p, actions); err != nil {
@@ -28,7 +35,7 @@ func (p *Plan) Apply(dirs []*Directory, now time.Time) error {
 			if last != (d.Survey.Broker == p.newest.Broker) {
 				continue
 			}
-			if err := d.apply(p, now); err != nil {
+			if err := errors.Join(d.apply(p, now), d.endChanges()); err != nil {
 				return fmt.Errorf("recover broker %d: %w", d.Survey.Broker, err)
 			}
 		}
@@ -68,8 +75,23 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 	return d.change(p, actions)
 }
 
-// change runs actions on the store. It first records what opening the store may erase.
+// change runs actions on the store. The store stays open until endChanges, because only its first opening knows of a lost journal.
 func (d *Directory) change(p *Plan, actions []action) error {
+	if d.changing == nil {
+		if err := d.beginChanges(p, len(actions) > 0); err != nil {
+			return err
+		}
+	}
+	for _, act := range actions {
+		if err := act(d.changing); err != nil {
+			return fmt.Errorf("%s: %w", d.dir, err)
+		}
+	}
+	return nil
+}
+
+// beginChanges records what opening the store may erase, and then opens it if that is needed.
+func (d *Directory) beginChanges(p *Plan, needsStore bool) (err error) {
 	self := d.Survey.Broker
 	if err := d.takeLock(); err != nil {
 		return err
@@ -79,7 +101,7 @@ func (d *Directory) change(p *Plan, actions []action) error {
 			return err
 		}
 	}
-	if len(actions) == 0 {
+	if !needsStore {
 		return nil
 	}
 	if !d.Survey.Member && len(p.Steps) > 0 && p.Steps[0].Broker == self && p.Steps[0].isMetadata() {
@@ -88,17 +110,19 @@ func (d *Directory) change(p *Plan, actions []action) error {
 			return err
 		}
 	}
-	return d.withStore(d.fs, func(s *store.Store) error {
-		if err := d.attachKeptEntries(s); err != nil {
-			return err
-		}
-		for _, act := range actions {
-			if err := act(s); err != nil {
-				return err
-			}
-		}
+	if d.changing, err = d.openStore(d.fs); err != nil {
+		return err
+	}
+	return d.attachKeptEntries(d.changing)
+}
+
+func (d *Directory) endChanges() error {
+	s := d.changing
+	if s == nil {
 		return nil
-	})
+	}
+	d.changing = nil
+	return s.Close()
 }
 
 // keepCopies gives the local copies that have records of their own a name under which no broker removes them.

@@ -35,6 +35,8 @@ type Directory struct {
 	settings   func() (*config.Static, error)
 	image      *meta.Image
 	names      map[kafkaproto.PartitionID]kafkaproto.TopicPartition // of the local partitions that the metadata knows, or identifyKept
+
+	changing *store.Store // open while a plan is applied
 }
 
 // Open runs the log recovery of a normal start in memory, and then verifies every batch. It changes no file.
@@ -110,9 +112,14 @@ func (l lockedFS) Lock(name string) (io.Closer, error) {
 	return io.NopCloser(nil), nil
 }
 
-// withStore runs a function on the recovered logs. The next start still learns of a power loss before this one.
+// openStore recovers the logs. The next start still learns of a power loss before this one.
+func (d *Directory) openStore(fsys vfs.FS) (*store.Store, error) {
+	return store.Open(store.Options{FS: lockedFS{fsys, d.dir}, Dir: d.dir, Manual: true, KeepOutage: true, KeepWALDir: true})
+}
+
+// withStore runs a function on the recovered logs.
 func (d *Directory) withStore(fsys vfs.FS, use func(*store.Store) error) error {
-	s, err := store.Open(store.Options{FS: lockedFS{fsys, d.dir}, Dir: d.dir, Manual: true, KeepOutage: true, KeepWALDir: true})
+	s, err := d.openStore(fsys)
 	if err != nil {
 		return err
 	}
