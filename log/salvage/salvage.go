@@ -68,8 +68,8 @@ type Copy struct {
 	// KnownStart and KnownEnd bound the records that the log is known to have held.
 	KnownStart kafkaproto.Offset `json:"known_start"`
 	KnownEnd   kafkaproto.Offset `json:"known_end"`
-	// GuessedStart is the offset of the first segment if the directory has lost its part of the journal, and otherwise 0.
-	// The new journal has it as the log start, although earlier segments may be lost and not deleted.
+	// GuessedStart is the offset of the first segment if the directory may have lost its part of the journal, and otherwise 0.
+	// A new journal has it as the log start, although earlier segments may be lost and not deleted.
 	GuessedStart kafkaproto.Offset `json:"-"`
 	// LastTerm is the term of the last usable entry, and Term is the highest term that the replica has seen.
 	LastTerm uint64 `json:"last_term"`

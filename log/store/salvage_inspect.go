@@ -79,7 +79,7 @@ func (s *Store) inspect(id kafkaproto.PartitionID, needed kafkaproto.Offset, vis
 		return c, nil
 	}
 	c.Directory, c.Topic = l.tp.String(), l.tp.Topic
-	if s.lostJournal { // the journal's log start is merely that of the first segment that is left
+	if s.lostJournal || l.forgetful.Load() { // the journal's log start is merely that of the first segment that is left
 		c.KnownStart = 0
 	}
 	scan := &copyScan{must: inventory{fs: s.fs, dir: l.dir, g: g, lost: !journaled}, visit: visit}
@@ -153,7 +153,10 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 		c.Samples = slices.DeleteFunc(scan.samples, func(s salvage.Sample) bool { return s.Offset < c.Remote.End })
 	}
 	if slices.Contains(files.Other, forgetfulFile) && len(files.Segments) > 0 { // also in a log that is offline
-		c.KnownStart, c.GuessedStart = 0, files.Segments[0]
+		c.GuessedStart = files.Segments[0]
+		if c.KnownStart == c.GuessedStart {
+			c.KnownStart = 0
+		}
 	}
 	c.KnownStart = max(c.KnownStart, storedStart(s.fs, scan.must.dir, files))
 	c.KnownEnd, c.Term = max(c.KnownEnd, scan.end), max(c.Term, scan.lastTerm())

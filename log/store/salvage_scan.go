@@ -167,10 +167,7 @@ func (c *copyScan) peekBatch(i int, f *vfs.SkippingReader, r *bufio.Reader, pos 
 		return nil, nil
 	}
 	h, malformed := batch.PeekHeader(head)
-	if malformed != nil || int64(h.Size()) > c.size-pos || h.NextOffset() > limit || termOf(h) < c.lastTerm() {
-		return nil, nil
-	}
-	if h.LeaderEpoch < -1 { // No CRC covers it, and termOf takes it for the earliest term.
+	if malformed != nil || !hasTerm(h) || int64(h.Size()) > c.size-pos || h.NextOffset() > limit || termOf(h) < c.lastTerm() {
 		return nil, nil
 	}
 	var b batch.Batch
@@ -218,7 +215,7 @@ func (c *copyScan) headerAt(i int, pos int64) (batch.Header, bool) {
 		_ = f.Close()
 		if n > 0 || vfs.IsUnreadable(err) {
 			h, err := batch.PeekHeader(head[:n])
-			return h, err == nil
+			return h, err == nil && hasTerm(h)
 		}
 	}
 	return batch.Header{}, false
@@ -245,5 +242,8 @@ func (c *copyScan) lastTerm() uint64 {
 	}
 	return c.terms[len(c.terms)-1].Term
 }
+
+// hasTerm is false for a corrupt leader epoch that termOf would take for the earliest term. No CRC covers the epoch.
+func hasTerm(h batch.Header) bool { return h.LeaderEpoch >= kafkaproto.NoEpoch }
 
 func termOf(h batch.Header) uint64 { return uint64(max(h.LeaderEpoch, 0)) }
