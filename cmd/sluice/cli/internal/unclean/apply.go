@@ -84,7 +84,7 @@ func (d *Directory) change(p *Plan, actions []action) error {
 	}
 	for _, act := range actions {
 		if err := act(d.changing); err != nil {
-			return fmt.Errorf("%s: %w", d.dir, err)
+			return d.withName(err)
 		}
 	}
 	return nil
@@ -113,7 +113,7 @@ func (d *Directory) beginChanges(p *Plan, needsStore bool) (err error) {
 	if d.changing, err = d.openStore(d.fs); err != nil {
 		return err
 	}
-	return d.attachKeptEntries(d.changing)
+	return d.withName(d.attachKeptEntries(d.changing))
 }
 
 func (d *Directory) endChanges() error {
@@ -122,7 +122,15 @@ func (d *Directory) endChanges() error {
 		return nil
 	}
 	d.changing = nil
-	return s.Close()
+	return d.withName(s.Close())
+}
+
+// withName adds the directory to an error, which may be nil.
+func (d *Directory) withName(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", d.dir, err)
 }
 
 // keepCopies gives the local copies that have records of their own a name under which no broker removes them.

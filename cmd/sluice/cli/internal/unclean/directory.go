@@ -123,10 +123,7 @@ func (d *Directory) withStore(fsys vfs.FS, use func(*store.Store) error) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(use(s), s.Close()); err != nil {
-		return fmt.Errorf("%s: %w", d.dir, err)
-	}
-	return nil
+	return d.withName(errors.Join(use(s), s.Close()))
 }
 
 func (d *Directory) survey(s *store.Store) error {
