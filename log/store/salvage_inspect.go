@@ -154,7 +154,7 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 	}
 	if slices.Contains(files.Other, forgetfulFile) && len(files.Segments) > 0 { // also in a log that is offline
 		c.GuessedStart = files.Segments[0]
-		if c.KnownStart == c.GuessedStart {
+		if c.KnownStart == c.GuessedStart || c.Interrupted && c.KnownStart < c.GuessedStart { // Salvage may have moved that segment.
 			c.KnownStart = 0
 		}
 	}
