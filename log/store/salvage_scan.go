@@ -28,13 +28,15 @@ type copyScan struct {
 	must  inventory
 	bases []kafkaproto.Offset
 	visit func(batch.Batch, filePosition) // may be nil
+	ahead []salvage.TermRange             // the journal's terms that the scan has not reached
 
-	runs      []salvage.Range
-	runStarts []filePosition
-	terms     []salvage.TermRange
-	samples   []salvage.Sample // one for each term with records
-	problems  []scanProblem
-	holes     int // how many of the problems are gaps between segments
+	runs       []salvage.Range
+	runStarts  []filePosition
+	terms      []salvage.TermRange
+	samples    []salvage.Sample // one for each term with records
+	straddling []salvage.Range  // see salvage.Copy
+	problems   []scanProblem
+	holes      int // how many of the problems are gaps between segments
 
 	inRun bool
 	end   kafkaproto.Offset // no later batch may begin below it
@@ -230,6 +232,11 @@ func (c *copyScan) accept(b batch.Batch, at filePosition) {
 	term.End = b.NextOffset()
 	if n := len(c.samples); !b.IsControl() && (n == 0 || c.samples[n-1].Offset < term.Start) {
 		c.samples = append(c.samples, salvage.Sample{Offset: b.BaseOffset(), CRC: b.CRC()})
+	}
+	for ; len(c.ahead) > 0 && c.ahead[0].Start < b.NextOffset(); c.ahead = c.ahead[1:] {
+		if c.ahead[0].Start > b.BaseOffset() {
+			c.straddling = append(c.straddling, salvage.Range{Start: b.BaseOffset(), End: b.NextOffset()})
+		}
 	}
 	if c.visit != nil {
 		c.visit(b, at)

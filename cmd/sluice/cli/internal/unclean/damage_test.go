@@ -339,6 +339,7 @@ func TestRareDamage(t *testing.T) {
 		"such a replica is set aside before a power loss":               {1799459096},
 		"the power fails after the log start has risen":                 {1799459068, 1799459237},
 		"the first batch has a negative leader epoch":                   {1799460430, 1799461033},
+		"a term of the journal begins within a batch of older files":    {1799461291},
 	} {
 		for _, seed := range seeds {
 			t.Run(name, func(t *testing.T) { recoverDamagedCopies(t, seed) })

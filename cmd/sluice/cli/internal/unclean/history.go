@@ -55,6 +55,11 @@ func rank(copies []*candidate, history ...salvage.TermRange) {
 				}
 			}
 		}
+		for _, b := range c.Straddling { // A batch is replaced whole.
+			if b.Start < c.valid && c.valid < b.End {
+				c.valid = b.Start
+			}
+		}
 	}
 }
 
