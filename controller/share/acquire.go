@@ -345,12 +345,13 @@ func (p *partition) patience(member string, wait time.Duration, atLimit bool) ti
 	return wait
 }
 
-// storeLocks calls done, without locks, once a checkpoint holds the current acquisitions (Q4).
+// storeLocks calls done, without locks, once a checkpoint holds the current acquisitions (Q4). It fails while the partition loads.
 func (p *partition) storeLocks(done func(error)) {
 	open := false
 	p.whileOpen(func() {
-		open = true
-		p.whenDurable(false, done)
+		if open = p.window != nil; open {
+			p.whenDurable(false, done)
+		}
 	})
 	if !open {
 		done(errReopen)
