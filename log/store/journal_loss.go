@@ -6,6 +6,7 @@ import (
 	"math"
 	"path"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/salvage"
@@ -61,6 +62,26 @@ var errJournalTruncated = errors.New("the journal ends before that term")
 // leaves one, because such a log syncs its term before the first append (R1). Before the recovery point, the batch is at fault.
 func (r *logRecovery) isAheadOfJournal(h batch.Header) bool {
 	return !replicated(r.g.Conf.State) && h.BaseOffset >= r.g.Synced.Offset && int64(h.LeaderEpoch) > int64(r.g.LastTerm())
+}
+
+// checkTail must pass before the segments from i on lose bytes. It searches behind the bad bytes for a term that is ahead
+// of the journal. After a crash it needs the epoch checkpoint as a second sign, because a torn record may contain a batch.
+func (r *logRecovery) checkTail(i int) error {
+	if r.o.lost || replicated(r.g.Conf.State) {
+		return nil
+	}
+	epochs, _ := segment.ReadEpochs(r.l.store.fs, r.l.dir) // an unreadable file shows nothing
+	if !r.o.clean && (len(epochs) == 0 || int64(epochs[len(epochs)-1].Epoch) <= int64(r.g.LastTerm())) {
+		return nil
+	}
+	scan := &copyScan{must: unjournaled(r.l.store.fs, r.l.dir), bases: r.bases[i:]}
+	if err := scan.run(); err != nil {
+		return err
+	}
+	if scan.end > r.g.Synced.Offset && scan.lastTerm() > r.g.LastTerm() {
+		return kafkaproto.Corruptf("%s has corrupt or missing bytes before a batch of leader epoch %d, which the journal lacks", r.l.dir, scan.lastTerm())
+	}
+	return nil
 }
 
 // recoverLog recovers one log. If the journal has lost its end, the log is recovered as after the loss of the whole journal,

@@ -3,10 +3,13 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"path"
 	"testing"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -60,4 +63,91 @@ func TestTruncatedJournalLosesNoRecord(t *testing.T) {
 			}
 		}
 	}
+}
+
+// filesWithExt returns the files of a directory that have an extension, by path.
+func filesWithExt(fsys vfs.FS, dir, ext string) map[string][]byte {
+	contents := make(map[string][]byte)
+	for _, e := range must(fsys.ReadDir(dir)) {
+		if name := path.Join(dir, e.Name()); path.Ext(name) == ext {
+			contents[name] = must(vfs.ReadFile(fsys, name, 1<<30))
+		}
+	}
+	return contents
+}
+
+func TestOlderJournalAndCorruptBatchTruncateNothing(t *testing.T) {
+	for _, c := range []struct{ isShort, lacksEpochs bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			disk, journals := vfs.PowerLoss(1), path.Join("/data", journalDir)
+			open := func() *Store { return openStore(t, testOptions(t, disk, clock.NewManual(testStart))) }
+			cfg := Config{SegmentBytes: 500, Strict: true}
+
+			s := open()
+			l := openLog(t, s, 1, cfg)
+			appendTo(t, l, values(1, "first term"))
+			commitAll(t, l)
+			name, size := l.mu.active.Path(), l.mu.active.Size()
+			closeStore(t, s)
+			older := filesWithExt(disk, journals, ".wal")
+
+			s = open()
+			l = openLog(t, s, 1, cfg)
+			for range 12 {
+				appendTo(t, l, values(1, "second term"))
+			}
+			commitAll(t, l)
+			closeStore(t, s)
+
+			noError(t, disk.RemoveAll(journals))
+			noError(t, disk.MkdirAll(journals, 0o755))
+			for name, content := range older {
+				noError(t, vfs.WriteFileAtomic(disk, name, content))
+			}
+			data := must(vfs.ReadFile(disk, name, 1<<20))
+			if data[size+16] ^= 0xff; c.isShort {
+				data = data[:size]
+			}
+			noError(t, vfs.WriteFileAtomic(disk, name, data))
+			starts := 2 // the second follows a crash
+			if c.lacksEpochs {
+				noError(t, disk.Remove(path.Join(l.dir, segment.EpochFile)))
+				starts = 1
+			}
+
+			want := filesWithExt(disk, l.dir, ".log")
+			for start := range starts {
+				s = open()
+				if err := must(s.OpenLog(testID(1), testTP(1), cfg)).Offline(); !kafkaproto.IsCorrupt(err) {
+					t.Errorf("start %d: the log is offline with %v", start, err)
+				}
+				disk = disk.Crash(vfs.KillCrash)
+				_ = s.Close()
+				if !maps.EqualFunc(filesWithExt(disk, l.dir, ".log"), want, bytes.Equal) {
+					t.Fatalf("start %d has changed the segments", start)
+				}
+			}
+		})
+	}
+}
+
+func TestBatchWithinATornRecordIsNoLaterTerm(t *testing.T) {
+	r := newWALRig(t, 1)
+	l := r.strict(1)
+	r.write(l, "first")
+	name := l.mu.active.Path()
+	r.crash(vfs.KillCrash)
+
+	inner := values(1, "inner")
+	inner.SetBaseOffset(1)
+	inner.SetLeaderEpoch(99)
+	outer := values(1, string(inner), "torn")
+	outer.SetBaseOffset(1)
+	outer.SetLeaderEpoch(kafkaproto.LeaderEpoch(l.Term()))
+	r.start() // It writes what only the write-ahead log had.
+	r.crash(vfs.KillCrash)
+	data := must(vfs.ReadFile(r.disk, name, 1<<20))
+	noError(t, vfs.WriteFileAtomic(r.disk, name, append(data, outer[:len(outer)-2]...)))
+	r.start()
+	wantValues(t, readAll(t, r.strict(1), 0), 0, []string{"first"})
 }

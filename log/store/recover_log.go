@@ -369,6 +369,9 @@ func (r *logRecovery) cut(i int, rec segment.Recovered) error {
 	if errors.Is(rec.Cause, errJournalTruncated) {
 		return rec.Cause
 	}
+	if err := r.checkTail(i); err != nil {
+		return err
+	}
 	if r.o.lost {
 		if err := r.refuseLostCut(i, rec); err != nil {
 			return err

@@ -77,6 +77,9 @@ func (r *logRecovery) enter(i int) (stop bool, err error) {
 		r.end = base
 		return false, nil
 	case base > r.end && r.end >= r.g.Synced.Offset:
+		if err := r.checkTail(i); err != nil {
+			return false, err
+		}
 		r.changed = true
 		return true, r.l.Gate().Pass("the last segments of "+r.l.dir, gate.Uncommitted(r.end, r.g.Synced.Offset), func() error {
 			return r.dropFrom(i, fmt.Errorf("the log before it ends at %d", r.end))
