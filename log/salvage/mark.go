@@ -11,6 +11,8 @@ import (
 const (
 	// DamagedFile keeps the log in its directory offline, and holds the reason.
 	DamagedFile = "damaged"
+	// ForgetfulFile marks a log whose part of the journal was lost.
+	ForgetfulFile = "forgetful"
 	// InterruptedReason is the content of DamagedFile while a recovery works on a directory.
 	InterruptedReason = "sluice recover was interrupted\n"
 )

@@ -58,8 +58,6 @@ type Copy struct {
 	// Terms come from the readable batches, and JournalTerms from the journal. Both are in order.
 	Terms        []TermRange `json:"terms,omitempty"`
 	JournalTerms []TermRange `json:"journal_terms,omitempty"`
-	// Straddling are the batches within which one of JournalTerms begins. The files then have another history than the journal.
-	Straddling []Range `json:"straddling,omitempty"`
 
 	Replica uint64 `json:"replica,omitempty"`
 	// Problem is empty if the log is intact.

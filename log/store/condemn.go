@@ -19,7 +19,7 @@ const (
 	damagedFile = salvage.DamagedFile
 	// forgetfulFile stands in the directory of a replica whose part of the journal was lost: nobody knows whom it has
 	// voted for, nor whose votes it needs.
-	forgetfulFile = "forgetful"
+	forgetfulFile = salvage.ForgetfulFile
 )
 
 // Condemn notes durably that the log is damaged, if it is: it is offline after a restart, too. It is for a log

@@ -82,8 +82,11 @@ func (s *Store) inspect(id kafkaproto.PartitionID, needed kafkaproto.Offset, vis
 	if s.lostJournal || l.forgetful.Load() { // the journal's log start is merely that of the first segment that is left
 		c.KnownStart = 0
 	}
-	scan := &copyScan{must: inventory{fs: s.fs, dir: l.dir, g: g, lost: !journaled}, visit: visit, ahead: c.JournalTerms}
+	scan := &copyScan{must: inventory{fs: s.fs, dir: l.dir, g: g, lost: !journaled}, visit: visit}
 	problem := s.scanCopy(&c, scan)
+	if s.lostJournal && len(scan.bases) > 0 {
+		c.GuessedStart = scan.bases[0]
+	}
 	if problem == nil {
 		c.Replica, problem = l.Replica()
 	}
@@ -148,7 +151,7 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 	if marker, _ := findRemoteMarker(files.Other); c.Remote.State == bucket.Off && (scan.must.lost || c.Interrupted) {
 		c.Remote = marker.record().Pointer
 	}
-	c.Runs, c.runStarts, c.Terms, c.Straddling = scan.runs, scan.runStarts, scan.terms, scan.straddling
+	c.Runs, c.runStarts, c.Terms = scan.runs, scan.runStarts, scan.terms
 	if c.Remote.State == bucket.Tiered {
 		c.Samples = slices.DeleteFunc(scan.samples, func(s salvage.Sample) bool { return s.Offset < c.Remote.End })
 	}

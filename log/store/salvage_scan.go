@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"path"
+	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -28,15 +29,13 @@ type copyScan struct {
 	must  inventory
 	bases []kafkaproto.Offset
 	visit func(batch.Batch, filePosition) // may be nil
-	ahead []salvage.TermRange             // the journal's terms that the scan has not reached
 
-	runs       []salvage.Range
-	runStarts  []filePosition
-	terms      []salvage.TermRange
-	samples    []salvage.Sample // one for each term with records
-	straddling []salvage.Range  // see salvage.Copy
-	problems   []scanProblem
-	holes      int // how many of the problems are gaps between segments
+	runs      []salvage.Range
+	runStarts []filePosition
+	terms     []salvage.TermRange
+	samples   []salvage.Sample // one for each term with records
+	problems  []scanProblem
+	holes     int // how many of the problems are gaps between segments
 
 	inRun bool
 	end   kafkaproto.Offset // no later batch may begin below it
@@ -198,11 +197,17 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 		if dense := i == len(c.bases)-1 || sum != nil && sum.BaseIndex != 0; dense && c.inRun && h.BaseOffset > c.end {
 			return false
 		}
-		return c.must.lost || termOf(h) <= known || c.lastTerm() > known
+		return c.must.lost || termOf(h) <= known || c.lastTerm() > known || c.listsEpoch(h)
 	}
 	offsetJumps := c.end < next.BaseOffset && next.BaseOffset < h.NextOffset() && h.BaseOffset > c.end
 	termJumps := c.lastTerm() <= termOf(next) && termOf(next) < termOf(h)
 	return !offsetJumps && !termJumps
+}
+
+// listsEpoch reports whether the directory's epoch checkpoint confirms the leader epoch of a batch.
+func (c *copyScan) listsEpoch(h batch.Header) bool {
+	epochs, _ := segment.ReadEpochs(c.must.fs, c.must.dir) // an unreadable file confirms nothing
+	return slices.ContainsFunc(epochs, func(e segment.EpochStart) bool { return e.Epoch == h.LeaderEpoch })
 }
 
 // headerAt returns the header at a position of segment i, or at the end of that segment the first one of a later segment.
@@ -232,11 +237,6 @@ func (c *copyScan) accept(b batch.Batch, at filePosition) {
 	term.End = b.NextOffset()
 	if n := len(c.samples); !b.IsControl() && (n == 0 || c.samples[n-1].Offset < term.Start) {
 		c.samples = append(c.samples, salvage.Sample{Offset: b.BaseOffset(), CRC: b.CRC()})
-	}
-	for ; len(c.ahead) > 0 && c.ahead[0].Start < b.NextOffset(); c.ahead = c.ahead[1:] {
-		if c.ahead[0].Start > b.BaseOffset() {
-			c.straddling = append(c.straddling, salvage.Range{Start: b.BaseOffset(), End: b.NextOffset()})
-		}
 	}
 	if c.visit != nil {
 		c.visit(b, at)

@@ -126,7 +126,9 @@ func (r *recovery) run(args []string) error {
 	if err != nil {
 		return usagef("%w", err)
 	}
-	plan.ListUndone(r.dirs)
+	if plan, err = plan.Refine(r.dirs); err != nil {
+		return err
+	}
 	if len(plan.Steps) > 0 || r.form != formTable {
 		if err := show(r.env, r.form, recoveryListing(), plan.Steps); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // Apply carries out the plan on the given directories. The metadata changes last, so that after a crash a new plan still
@@ -110,10 +111,26 @@ func (d *Directory) beginChanges(p *Plan, needsStore bool) (err error) {
 			return err
 		}
 	}
+	if err := d.markGuessedStarts(p); err != nil {
+		return err
+	}
 	if d.changing, err = d.openStore(d.fs); err != nil {
 		return err
 	}
 	return d.withName(d.attachKeptEntries(d.changing))
+}
+
+// markGuessedStarts keeps a plan after a crash from taking lost segments for deleted ones. Opening the store marks only
+// the logs that still have their replica id.
+func (d *Directory) markGuessedStarts(p *Plan) error {
+	for _, step := range p.Steps {
+		if c := d.Survey.Copies[step.target.ID.String()]; step.Broker >= 0 && c.GuessedStart > step.KnownStart {
+			if err := vfs.WriteFileAtomic(d.fs, path.Join(d.dir, c.Directory, salvage.ForgetfulFile), nil); err != nil {
+				return d.withName(err)
+			}
+		}
+	}
+	return nil
 }
 
 func (d *Directory) endChanges() error {

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/overlay"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -205,13 +204,15 @@ func (w *world) plan(disks map[kafkaproto.NodeID]vfs.FS) (*Plan, []*Directory) {
 			d.Survey.Assignments[0].State.Replicas[i].Lost = true
 		}
 		before := w.read(d.fs, "")
-		w.must(d.withStore(overlay.New(d.fs, dataDir), d.surveyPartitions))
+		w.must(d.inMemory(d.surveyPartitions))
 		if !maps.EqualFunc(before, w.read(d.fs, ""), bytes.Equal) {
 			w.Fatal("a survey has changed the directory")
 		}
 		dirs, surveys = append(dirs, d), append(surveys, d.Survey)
 	}
 	p, err := NewPlan(surveys, w.facts)
+	w.must(err)
+	p, err = p.Refine(dirs)
 	w.must(err)
 	return p, dirs
 }
@@ -340,6 +341,10 @@ func TestRareDamage(t *testing.T) {
 		"the power fails after the log start has risen":                 {1799459068, 1799459237},
 		"the first batch has a negative leader epoch":                   {1799460430, 1799461033},
 		"a term of the journal begins within a batch of older files":    {1799461291},
+		"another broker's term begins within a batch":                   {1799464353},
+		"a replica has also lost its id, and the power fails":           {1799461931},
+		"files that are newer than their journal are corrupt":           {1799464032, 1799464220},
+		"only the last batch has a term that the journal lacks":         {1799463838, 1799464320},
 	} {
 		for _, seed := range seeds {
 			t.Run(name, func(t *testing.T) { recoverDamagedCopies(t, seed) })

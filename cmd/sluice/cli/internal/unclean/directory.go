@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"path"
-	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/overlay"
 	"github.com/sluicelog/sluice/controller/config"
@@ -68,12 +66,16 @@ func (d *Directory) inspect() (err error) {
 	if d.walDir, err = (&store.Options{FS: d.fs, Dir: d.dir}).LocateWAL(); err != nil {
 		return err
 	}
+	return d.inMemory(d.survey)
+}
 
+// inMemory is withStore without any change on disk.
+func (d *Directory) inMemory(use func(*store.Store) error) error {
 	inMemory := overlay.New(d.fs, d.dir, d.walDir)
 	if err := d.removed.restoreForStore(inMemory, d.dir, feature.Newest()); err != nil {
 		return err
 	}
-	return d.withStore(inMemory, d.survey)
+	return d.withStore(inMemory, use)
 }
 
 // Close releases the directory.
@@ -187,27 +189,6 @@ func (d *Directory) attachKeptEntries(s *store.Store) error {
 		err = errors.Join(err, s.AttachKeptEntries(id, tp))
 	}
 	return err
-}
-
-// ListUndone fills in Step.Undone from the given directories. A survey does not have the records of the metadata.
-func (p *Plan) ListUndone(dirs []*Directory) {
-	if !p.Unconfirmed || len(dirs) == 0 {
-		return
-	}
-	step, img, lost := &p.Steps[0], dirs[0].image, make(map[kafkaproto.Offset]meta.Record)
-	for _, d := range dirs {
-		maps.Copy(lost, d.controller.Unapplied)
-		if d.image.Version() > img.Version() {
-			img = d.image
-		}
-	}
-	var records []meta.Record
-	for _, offset := range slices.Sorted(maps.Keys(lost)) {
-		if offset >= step.End {
-			records = append(records, lost[offset])
-		}
-	}
-	step.Undone = slices.Compact(slices.DeleteFunc(img.DescribeChanges(records), func(line string) bool { return line == "" }))
 }
 
 // weighEarlierMetadata lets a metadata log that was set aside stand for the broker if it is more complete than the one in use.

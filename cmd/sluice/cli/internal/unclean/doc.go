@@ -1,7 +1,7 @@
 // Package unclean recovers partitions and metadata that have no intact majority, on the data directories of stopped
 // brokers (docs/operate/recover.md).
 //
-//	Open ► Survey of each broker ► NewPlan ► Directory.Apply on each broker ► meta.CompleteRecovery at the next start
+//	Open ► Survey of each broker ► NewPlan ► Refine and Apply on each machine ► meta.CompleteRecovery at the next start
 //
 // Open changes nothing: it runs log recovery on an overlay. No step deletes a record that the chosen copy lacks.
 //

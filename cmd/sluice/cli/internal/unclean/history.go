@@ -55,14 +55,6 @@ func rank(copies []*candidate, history ...salvage.TermRange) {
 				}
 			}
 		}
-		for _, b := range c.Straddling { // A batch is replaced whole.
-			if b.Start < c.valid && c.valid < b.End {
-				if c.KnownStart <= c.valid { // A plan ignores a log start above valid, and deleted records would return.
-					b.Start = max(b.Start, c.KnownStart)
-				}
-				c.valid = b.Start
-			}
-		}
 	}
 }
 

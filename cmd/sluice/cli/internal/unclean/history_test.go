@@ -21,9 +21,10 @@ func TestPlanKeepsNoPartOfAReplacedBatch(t *testing.T) {
 			Directory: "t-0", Problem: "newer records are missing", Term: 2, KnownStart: logStart, KnownEnd: 20,
 			Runs: []salvage.Range{files}, Terms: []salvage.TermRange{{Range: files, Term: 1}},
 			JournalTerms: []salvage.TermRange{{Range: salvage.Range{Start: 13, End: 13}, Term: 2}},
-			Straddling:   []salvage.Range{{Start: 11, End: 14}},
 		})
-		p, err := NewPlan([]*Survey{s}, Facts{Lost: []kafkaproto.NodeID{2, 3}})
+		p, err := NewPlan([]*Survey{s}, Facts{
+			Lost: []kafkaproto.NodeID{2, 3}, replacedFrom: map[kafkaproto.PartitionID]kafkaproto.Offset{testID: 11},
+		})
 		if err != nil || len(p.Steps) != 1 {
 			t.Fatalf("plan %+v: %v", p, err)
 		}

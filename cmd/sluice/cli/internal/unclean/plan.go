@@ -28,6 +28,8 @@ type Facts struct {
 	Bucket map[kafkaproto.PartitionID]Uploaded
 	// WithoutBucket recovers a tiered partition from its copies' pointers if its newest manifest is unknown.
 	WithoutBucket bool
+
+	replacedFrom map[kafkaproto.PartitionID]kafkaproto.Offset // see Refine
 }
 
 // Step is the decision about one partition that has no intact majority.
@@ -55,12 +57,13 @@ type Step struct {
 	SetAside []SetAside `json:"set_aside,omitempty"`
 	// Uploaded are the kept offsets that object storage serves.
 	Uploaded salvage.Range `json:"uploaded,omitzero"`
-	// Undone describes the lost changes of the metadata that are still readable, after ListUndone.
+	// Undone describes the lost changes of the metadata that are still readable, after Refine.
 	Undone []string `json:"undone,omitempty"`
 
-	backup      *bucket.Manifest // to download
-	split       *bucket.Manifest // whose split transactions to abort
-	passed      *bucket.Manifest // whose crossing transactions may lack their markers in the chosen copy
+	backup      *bucket.Manifest  // to download
+	split       *bucket.Manifest  // whose split transactions to abort
+	passed      *bucket.Manifest  // whose crossing transactions may lack their markers in the chosen copy
+	replaced    kafkaproto.Offset // from which a later leader has replaced the kept run, or 0
 	target      salvage.Target
 	nextReplica uint64
 	replicas    []meta.Replica
@@ -102,6 +105,7 @@ type Plan struct {
 	Unconfirmed bool
 
 	facts   Facts
+	given   []*Survey
 	surveys map[kafkaproto.NodeID]*Survey
 	newest  *Survey // has the most complete metadata
 	others  otherCopies
@@ -111,7 +115,7 @@ type Plan struct {
 
 // NewPlan chooses the most complete copy of every partition that has no intact majority. It needs at least one survey.
 func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
-	p := &Plan{facts: facts, surveys: make(map[kafkaproto.NodeID]*Survey)}
+	p := &Plan{facts: facts, given: surveys, surveys: make(map[kafkaproto.NodeID]*Survey)}
 	p.newest = newestOf(surveys)
 	if err := p.add(surveys); err != nil {
 		return nil, err

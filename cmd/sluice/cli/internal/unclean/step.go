@@ -179,6 +179,9 @@ func (p *Plan) step(a assignment) Step {
 	}
 	s.KnownEnd = max(s.KnownEnd, s.KnownStart)
 	chosen, kept, backup := p.chooseWith(up, a, copies, s.KnownStart)
+	if chosen != nil && kept.Len() > 0 && kept.End == chosen.valid {
+		s.replaced, kept = kept.End, p.withoutReplacedBatch(a, up, chosen, kept)
+	}
 	doubtful := p.doubtful(a, copies, up, s.KnownStart)
 	switch unseen := p.unseen(a); {
 	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2:
