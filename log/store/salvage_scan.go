@@ -29,6 +29,8 @@ type copyScan struct {
 	must  inventory
 	bases []kafkaproto.Offset
 	visit func(batch.Batch, filePosition) // may be nil
+	// interrupted means that Salvage had begun to work on the directory.
+	interrupted bool
 
 	runs      []salvage.Range
 	runStarts []filePosition
@@ -204,10 +206,11 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 	return !offsetJumps && !termJumps
 }
 
-// listsEpoch reports whether the directory's epoch checkpoint confirms the leader epoch of a batch.
+// listsEpoch reports whether the directory's epoch checkpoint confirms the leader epoch of a batch. Salvage removes that
+// file once only accepted batches are left.
 func (c *copyScan) listsEpoch(h batch.Header) bool {
 	epochs, _ := segment.ReadEpochs(c.must.fs, c.must.dir) // an unreadable file confirms nothing
-	return slices.ContainsFunc(epochs, func(e segment.EpochStart) bool { return e.Epoch == h.LeaderEpoch })
+	return c.interrupted && len(epochs) == 0 || slices.ContainsFunc(epochs, func(e segment.EpochStart) bool { return e.Epoch == h.LeaderEpoch })
 }
 
 // headerAt returns the header at a position of segment i, or at the end of that segment the first one of a later segment.

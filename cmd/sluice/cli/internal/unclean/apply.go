@@ -120,11 +120,11 @@ func (d *Directory) beginChanges(p *Plan, needsStore bool) (err error) {
 	return d.withName(d.attachKeptEntries(d.changing))
 }
 
-// markGuessedStarts keeps a plan after a crash from taking lost segments for deleted ones. Opening the store marks only
+// markGuessedStarts keeps a later plan from taking lost segments for deleted ones. Opening the store marks only
 // the logs that still have their replica id.
 func (d *Directory) markGuessedStarts(p *Plan) error {
 	for _, step := range p.Steps {
-		if c := d.Survey.Copies[step.target.ID.String()]; step.Broker >= 0 && c.GuessedStart > step.KnownStart {
+		if c := d.Survey.Copies[step.target.ID.String()]; c.GuessedStart > step.KnownStart {
 			if err := vfs.WriteFileAtomic(d.fs, path.Join(d.dir, c.Directory, salvage.ForgetfulFile), nil); err != nil {
 				return d.withName(err)
 			}

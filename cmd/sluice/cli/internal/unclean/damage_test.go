@@ -155,9 +155,6 @@ func (w *world) damage(f files) {
 		return
 	}
 	name := names[w.rand.IntN(len(names))]
-	remove := func(prefix string) {
-		maps.DeleteFunc(f, func(n string, _ []byte) bool { return strings.HasPrefix(n, prefix) })
-	}
 	put := func(dir string) {
 		for n, data := range w.someVersion().files {
 			if rest, ok := strings.CutPrefix(n, "t-0/"); ok {
@@ -181,11 +178,11 @@ func (w *world) damage(f files) {
 	case 4:
 		delete(f, name)
 	case 5:
-		remove(strings.TrimSuffix(name, path.Ext(name))) // a segment with its indexes
+		f.remove(strings.TrimSuffix(name, path.Ext(name))) // a segment with its indexes
 	case 6:
-		remove(prefix)
+		f.remove(prefix)
 	case 7:
-		remove("t-0/")
+		f.remove("t-0/")
 		put("t-0")
 	case 8:
 		put(fmt.Sprintf("t-0.%032x-damaged", w.rand.Uint64()))

@@ -6,6 +6,6 @@
 // Open changes nothing: it runs log recovery on an overlay. No step deletes a record that the chosen copy lacks.
 //
 // NewPlan is a pure function of the surveys and does not depend on their order. Brokers on different machines therefore
-// reach the same plan by exchanging surveys as files. The manifests in object storage are one more input,
+// choose the same copies by exchanging surveys as files. The manifests in object storage are one more input,
 // which every machine reads for itself (ReadBucket). Only ReadBucket starts goroutines, and it waits for them.
 package unclean

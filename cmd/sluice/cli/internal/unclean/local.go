@@ -12,7 +12,7 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 )
 
-// Refine returns the plan with the details that only the directories on this machine have. They change no choice of a copy.
+// Refine returns the plan with the details that only the directories on this machine have. They never choose another copy.
 //
 // For example, a copy ends with a batch of the offsets 11 to 13, and another shows a later term at 13. That term has replaced
 // the whole batch, so the step ends before 11. A survey does not list batches, and other machines show an end before 13.

@@ -165,6 +165,7 @@ func longest(runs []salvage.Range) salvage.Range {
 // step decides how a partition continues.
 func (p *Plan) step(a assignment) Step {
 	s := Step{Partition: a.name().String(), Broker: -1, nextReplica: a.State.NextReplica, replicas: a.State.Replicas}
+	s.target.ID = a.ID
 	copies, up := p.weigh(a)
 	term := max(salvage.MinTerm(a.State.Version), up.Pointer.Manifest.Term)
 	s.KnownStart, s.KnownEnd = up.start(), up.Pointer.End
@@ -179,10 +180,12 @@ func (p *Plan) step(a assignment) Step {
 	}
 	s.KnownEnd = max(s.KnownEnd, s.KnownStart)
 	chosen, kept, backup := p.chooseWith(up, a, copies, s.KnownStart)
-	if chosen != nil && kept.Len() > 0 && kept.End == chosen.valid {
+	var doubtful *candidate
+	if kept.Len() == 0 {
+		doubtful = p.doubtful(a, copies, up, s.KnownStart)
+	} else if chosen != nil && kept.End == chosen.valid {
 		s.replaced, kept = kept.End, p.withoutReplacedBatch(a, up, chosen, kept)
 	}
-	doubtful := p.doubtful(a, copies, up, s.KnownStart)
 	switch unseen := p.unseen(a); {
 	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2:
 		// A backup cannot tell whether failover is enabled now, or which replica is eligible.
@@ -199,7 +202,7 @@ func (p *Plan) step(a assignment) Step {
 		s.Note = fmt.Sprintf("the records before offset %d are only in objects without a manifest; put that back, use sluice cluster restore, "+
 			"or give them up with --without-bucket", p.facts.Bucket[a.ID].Unlisted)
 		return s
-	case kept.Len() == 0 && doubtful != nil:
+	case doubtful != nil:
 		s.Note = fmt.Sprintf("broker %d has %s, whose records may have been deleted or replaced after an earlier recovery; "+
 			"continue from them with --rewind %s, or move that directory away to continue without them",
 			doubtful.broker, doubtful.Directory, s.Partition)
