@@ -30,8 +30,9 @@ const interruptedReason = salvage.InterruptedReason
 // keptRun is the part of a directory from which a log continues.
 type keptRun struct {
 	salvage.Range
-	logStart kafkaproto.Offset // below Start if the bucket has the records before the run
-	from, to filePosition      // of the bytes to keep; equal if there are none
+	logStart kafkaproto.Offset   // below Start if the bucket has the records before the run
+	from, to filePosition        // of the bytes to keep; equal if there are none
+	terms    []salvage.TermRange // of the whole directory
 }
 
 // Salvage makes one run of records the committed content of a log. The other records of its directory move to one whose
@@ -101,6 +102,7 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 			keep.to = keep.from
 		}
 	}
+	keep.terms = c.Terms
 	if keep.logStart = keep.Start; to.Remote.State == bucket.Tiered {
 		if keep.logStart = to.LogStart; keep.Start > to.Remote.End {
 			return keep, false, fmt.Errorf("the records of %s begin at %d, and its objects end at %d", to.TP, keep.Start, to.Remote.End)
@@ -258,7 +260,12 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 		return err
 	}
 	if _, err := s.fs.Stat(rest); err == nil { // a later recovery can weigh the rest only if it names its topic
-		if err := segment.WriteMetadata(s.fs, rest, l.id.Topic); err != nil {
+		if err := s.describeRest(rest, l.id.Topic, keep.terms); err != nil {
+			return err
+		}
+	}
+	if g, ok := s.journal.Group(l.id); ok && g.HardState.Term < to.Term { // It confirms the last term once the epoch checkpoint is gone.
+		if err := s.journalCommit([]journal.Record{{Group: l.id, Body: journal.HardState{Term: to.Term, Commit: g.HardState.Commit}}}); err != nil {
 			return err
 		}
 	}
@@ -271,6 +278,19 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 		}
 	}
 	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), to.Append)
+}
+
+// describeRest names the topic of a directory, and the terms that its source had. A batch of another term was rejected as
+// corrupt, and must not outrank the recovered log later. The epochs start at 0, so they record no log start.
+func (s *Store) describeRest(rest string, topic kafkaproto.TopicID, terms []salvage.TermRange) error {
+	var epochs []segment.EpochStart
+	for _, t := range terms {
+		epochs = append(epochs, segment.EpochStart{Epoch: kafkaproto.LeaderEpoch(t.Term)})
+	}
+	if err := vfs.WriteFileAtomic(s.fs, path.Join(rest, segment.EpochFile), segment.FormatEpochs(epochs)); err != nil {
+		return err
+	}
+	return segment.WriteMetadata(s.fs, rest, topic)
 }
 
 // removeDerived removes the files that describe the segments or the earlier replica, and stores a new log start.

@@ -136,9 +136,6 @@ func (c *copyScan) problemOf(l *Log, from kafkaproto.Offset) error {
 
 // scanCopy fills in what the files of a directory show.
 func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
-	mark, _ := vfs.ReadFile(s.fs, path.Join(scan.must.dir, damagedFile), 4<<10) // most directories have none
-	c.Interrupted = string(mark) == interruptedReason
-	scan.interrupted = c.Interrupted
 	files, err := segment.List(s.fs, scan.must.dir)
 	if err == nil {
 		err = scan.must.take(files.Orphans)
@@ -149,6 +146,8 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 	if err != nil {
 		return err
 	}
+	mark, _ := vfs.ReadFile(s.fs, path.Join(scan.must.dir, damagedFile), 4<<10) // most directories have none
+	c.Interrupted = string(mark) == interruptedReason
 	if marker, _ := findRemoteMarker(files.Other); c.Remote.State == bucket.Off && (scan.must.lost || c.Interrupted) {
 		c.Remote = marker.record().Pointer
 	}

@@ -29,8 +29,6 @@ type copyScan struct {
 	must  inventory
 	bases []kafkaproto.Offset
 	visit func(batch.Batch, filePosition) // may be nil
-	// interrupted means that Salvage had begun to work on the directory.
-	interrupted bool
 
 	runs      []salvage.Range
 	runStarts []filePosition
@@ -199,18 +197,21 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 		if dense := i == len(c.bases)-1 || sum != nil && sum.BaseIndex != 0; dense && c.inRun && h.BaseOffset > c.end {
 			return false
 		}
-		return c.must.lost || termOf(h) <= known || c.lastTerm() > known || c.listsEpoch(h)
+		return !c.must.lost && (termOf(h) <= known || c.lastTerm() > known) || c.confirmsEpoch(h)
 	}
 	offsetJumps := c.end < next.BaseOffset && next.BaseOffset < h.NextOffset() && h.BaseOffset > c.end
 	termJumps := c.lastTerm() <= termOf(next) && termOf(next) < termOf(h)
 	return !offsetJumps && !termJumps
 }
 
-// listsEpoch reports whether the directory's epoch checkpoint confirms the leader epoch of a batch. Salvage removes that
-// file once only accepted batches are left.
-func (c *copyScan) listsEpoch(h batch.Header) bool {
-	epochs, _ := segment.ReadEpochs(c.must.fs, c.must.dir) // an unreadable file confirms nothing
-	return c.interrupted && len(epochs) == 0 || slices.ContainsFunc(epochs, func(e segment.EpochStart) bool { return e.Epoch == h.LeaderEpoch })
+// confirmsEpoch judges the leader epoch of a last batch that no journal knows. The epoch checkpoint may lag, so without a
+// journal it refutes only a jump that would outrank a recovered log.
+func (c *copyScan) confirmsEpoch(h batch.Header) bool {
+	epochs, err := segment.ReadEpochs(c.must.fs, c.must.dir)
+	if c.must.lost && (err != nil || !salvage.Separates(c.lastTerm(), termOf(h))) {
+		return true
+	}
+	return slices.ContainsFunc(epochs, func(e segment.EpochStart) bool { return e.Epoch == h.LeaderEpoch })
 }
 
 // headerAt returns the header at a position of segment i, or at the end of that segment the first one of a later segment.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -65,5 +66,39 @@ func TestRerunOfASkippedPartitionListsItsLostSegment(t *testing.T) {
 	p, _ = w.plan(disks)
 	if s := p.Steps[0]; s.Start == 0 || len(s.Lost) != 1 || s.Lost[0].Start != 0 || s.Lost[0].End != s.Start {
 		t.Errorf("the plan keeps the offsets from %d on, and lists %v as lost", s.Start, s.Lost)
+	}
+}
+
+func TestBatchWithACorruptEpochDoesNotOutrankTheRecoveredLog(t *testing.T) {
+	for _, hasEpochs := range []bool{true, false} {
+		w := &world{T: t, rand: rand.New(rand.NewPCG(1, 0))}
+		disk := w.disk(nil)
+		w.withLog(disk, func(l *store.Log) {
+			w.append(l)
+			w.append(l)
+		})
+		f := w.read(disk, "")
+		data := f["t-0/00000000000000000000.log"]
+		first, err := batch.First(data)
+		w.must(err)
+		batch.Batch(data[len(first):]).SetLeaderEpoch(0xff01)
+		if !hasEpochs {
+			f.remove("t-0/leader-epoch-checkpoint")
+		}
+
+		for operations := 0; operations < 300; operations += 5 {
+			w.disks = map[kafkaproto.NodeID]*vfs.PowerFS{1: w.disk(f)}
+			if s := w.recover(operations); s.Start != 0 || s.End != first.NextOffset() {
+				t.Fatalf("after a power loss at operation %d, the offsets %d to %d are kept", operations, s.Start, s.End)
+			}
+			var end kafkaproto.Offset
+			w.withLog(w.disks[1], func(l *store.Log) {
+				w.append(l)
+				end = l.EndOffset()
+			})
+			if s := w.recover(0); s.Start != 0 || s.End != end || s.Directory != "t-0" {
+				t.Fatalf("after a power loss at operation %d, a later recovery keeps %d to %d of %s", operations, s.Start, s.End, s.Directory)
+			}
+		}
 	}
 }
