@@ -53,6 +53,8 @@ type testBroker struct {
 	placed  [][]Replica
 	sent    atomic.Int64
 	streams atomic.Int64
+	// hung makes the streams that others open to this broker deliver nothing.
+	hung atomic.Bool
 	// stranded counts the calls of OnStranded.
 	stranded atomic.Int64
 	// receiver is engine as the other brokers see it. They may still be sending while the test restarts this one.
@@ -81,7 +83,10 @@ func (b *testBroker) OpenStream(ctx context.Context, to kafkaproto.NodeID, metho
 	if cut || method != StreamSnapshot {
 		return nil, errors.New("not reachable")
 	}
-	b.streams.Add(1)
+	if b.streams.Add(1); b.f.brokers[to-1].hung.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	return b.f.brokers[to-1].receiver.Load().Stream(ctx, b.node, body)
 }
 

@@ -94,8 +94,8 @@ type replicated struct {
 	unsettled unsettled
 	shortage  shortage
 	debt      debt
-	inherited uint64 // of a leader: the last index that fewer voters than the present ones may have committed
-	fetching  bool   // files are on their way here
+	inherited uint64         // of a leader: the last index that fewer voters than the present ones may have committed
+	fetching  *snapshotFetch // nil unless files are on their way here
 	election  election
 	failover  failover
 	departure departure

@@ -162,10 +162,22 @@ func (s *shipment) Close() error {
 	return nil
 }
 
+// snapshotFetch is a follower's transfer of the snapshot that the leader of a term has announced.
+type snapshotFetch struct {
+	term   uint64
+	cancel context.CancelFunc
+}
+
 // fetch has files brought here. The caller holds mu.
 func (r *replicated) fetch(m raftdata.Message) {
 	node, ok := r.nodes[m.From]
-	if !ok || r.fetching || m.Snapshot == nil || m.To != r.self || m.Term < r.g.Role().Term {
+	if !ok || m.Snapshot == nil || m.To != r.self || m.Term < r.g.Role().Term {
+		return
+	}
+	if r.fetching != nil {
+		if m.Term > r.fetching.term { // Raft would ignore the earlier snapshot, and its sender may hang.
+			r.fetching.cancel()
+		}
 		return
 	}
 	if m.Snapshot.Metadata.Index <= r.g.Commit() {
@@ -173,10 +185,15 @@ func (r *replicated) fetch(m raftdata.Message) {
 		_ = r.g.Step(&transport.Message{Raft: raftdata.Message{Type: raftdata.MsgApp, From: m.From, To: m.To, Term: m.Term}})
 		return
 	}
-	r.fetching = true
+	superseded, cancel := context.WithCancel(context.Background())
+	r.fetching = &snapshotFetch{m.Term, cancel}
 	r.e.spawn(func(ctx context.Context) {
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		defer context.AfterFunc(superseded, stop)()
+
 		staged, snap, err := r.receive(ctx, node)
-		unwanted := errors.Is(err, errStillNeeded) || errors.Is(err, errReplicaRemoved)
+		unwanted := errors.Is(err, errStillNeeded) || errors.Is(err, errReplicaRemoved) || superseded.Err() != nil
 		if !unwanted {
 			r.e.store.Jobs().Report(jobs.Job{Name: "snapshot_transfer", Partition: r.p.tp}, err)
 		}
@@ -185,7 +202,10 @@ func (r *replicated) fetch(m raftdata.Message) {
 				"partition", r.p.tp.String(), "from", node, "error", err)
 		}
 		r.do(func(g *group.Group) {
-			r.fetching = false
+			r.fetching = nil
+			if err != nil && superseded.Err() != nil {
+				return
+			}
 			if r.shortage.snapshotFailed = err != nil; err != nil {
 				r.reportShortage()
 				return
