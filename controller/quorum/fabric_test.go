@@ -41,6 +41,9 @@ type fabric struct {
 	calls       map[uint16]int
 	lines       map[*line]bool
 	wg          sync.WaitGroup
+
+	// firstImageDelay is the time that each read of the first transfer of an image takes.
+	firstImageDelay time.Duration
 }
 
 // line keeps the order of messages from one start of a broker to one of another.
@@ -346,10 +349,14 @@ func (b *broker) OpenStream(ctx context.Context, to kafkaproto.NodeID, method ui
 	_, e, c := o.handlers()
 	b.f.mu.Lock()
 	b.f.calls[method]++
+	isFirst, delay := b.f.calls[method] == 1, b.f.firstImageDelay
 	b.f.mu.Unlock()
 	switch {
 	case c == nil:
 		return nil, transport.ErrUnreachable
+	case method == MethodImage && isFirst && delay > 0:
+		s, err := c.HandleStream(ctx, b.member.Identity.NodeID, method, body)
+		return delayedStream{s, ctx.Done(), delay}, err
 	case method == MethodImage:
 		return c.HandleStream(ctx, b.member.Identity.NodeID, method, body)
 	}

@@ -195,11 +195,16 @@ func (r *replicated) fetch() {
 }
 
 func (r *replicated) fetchFrom(to kafkaproto.NodeID, least int64) (*meta.Image, snapshotID, error) {
-	s, err := r.g.Transport.OpenStream(r.ctx, to, MethodImage, encodeAsk(least))
+	ctx, cancel := context.WithCancel(r.ctx)
+	defer cancel()
+	silence := r.c.o.Clock.AfterFunc(commandTimeout, cancel) // A broker that hangs keeps its connections.
+	defer silence.Stop()
+
+	s, err := r.g.Transport.OpenStream(ctx, to, MethodImage, encodeAsk(least))
 	if err != nil {
 		return nil, snapshotID{}, err
 	}
-	img, id, err := readImage(s)
+	img, id, err := readImage(watchedReader{s, silence})
 	if err = errors.Join(err, s.Close()); err != nil {
 		return nil, id, err
 	}
@@ -209,6 +214,18 @@ func (r *replicated) fetchFrom(to kafkaproto.NodeID, least int64) (*meta.Image, 
 		err = vfs.WriteFileAtomic(r.c.o.Store.Background(r.c.o.FS), path.Join(r.c.cut.Dir(), id.file()), data)
 	}
 	return img, id, err
+}
+
+// watchedReader restarts a timer at each read, so a slow transfer is not taken for a hung one.
+type watchedReader struct {
+	from    io.Reader
+	silence clock.Timer
+}
+
+// Read implements io.Reader.
+func (w watchedReader) Read(b []byte) (int, error) {
+	w.silence.Reset(commandTimeout)
+	return w.from.Read(b)
 }
 
 // fetched installs an image that came.
