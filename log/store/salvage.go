@@ -27,6 +27,9 @@ import (
 // interruptedReason is the content of damagedFile while Salvage works on a directory.
 const interruptedReason = salvage.InterruptedReason
 
+// acceptedEpochsFile lists the leader epochs of the batches in a directory that a recovery has set aside.
+const acceptedEpochsFile = "accepted-epochs"
+
 // keptRun is the part of a directory from which a log continues.
 type keptRun struct {
 	salvage.Range
@@ -202,7 +205,11 @@ func (s *Store) KeepCopy(c salvage.Copy, name string) error {
 	if l := s.logOf(c.ID); l != nil && l.tp.String() == c.Directory {
 		s.detach(c.ID)
 	}
-	return s.renameDirectory(path.Join(s.o.Dir, c.Directory), path.Join(s.o.Dir, name))
+	kept := path.Join(s.o.Dir, name)
+	if err := s.renameDirectory(path.Join(s.o.Dir, c.Directory), kept); err != nil {
+		return err
+	}
+	return s.writeAcceptedEpochs(kept, c.Terms)
 }
 
 // Withdraw keeps the local replica of a partition offline until the metadata replaces it. It creates the directory if that
@@ -260,7 +267,10 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 		return err
 	}
 	if _, err := s.fs.Stat(rest); err == nil { // a later recovery can weigh the rest only if it names its topic
-		if err := s.describeRest(rest, l.id.Topic, keep.terms); err != nil {
+		if err := s.writeAcceptedEpochs(rest, keep.terms); err != nil {
+			return err
+		}
+		if err := segment.WriteMetadata(s.fs, rest, l.id.Topic); err != nil {
 			return err
 		}
 	}
@@ -280,17 +290,14 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), to.Append)
 }
 
-// describeRest names the topic of a directory, and the terms that its source had. A batch of another term was rejected as
-// corrupt, and must not outrank the recovered log later. The epochs start at 0, so they record no log start.
-func (s *Store) describeRest(rest string, topic kafkaproto.TopicID, terms []salvage.TermRange) error {
+// writeAcceptedEpochs keeps the verdict of a scan that had the journal. A batch that it rejected for its leader epoch must
+// not outrank the recovered log later.
+func (s *Store) writeAcceptedEpochs(dir string, terms []salvage.TermRange) error {
 	var epochs []segment.EpochStart
 	for _, t := range terms {
-		epochs = append(epochs, segment.EpochStart{Epoch: kafkaproto.LeaderEpoch(t.Term)})
+		epochs = append(epochs, segment.EpochStart{Epoch: kafkaproto.LeaderEpoch(t.Term), Start: t.Start})
 	}
-	if err := vfs.WriteFileAtomic(s.fs, path.Join(rest, segment.EpochFile), segment.FormatEpochs(epochs)); err != nil {
-		return err
-	}
-	return segment.WriteMetadata(s.fs, rest, topic)
+	return vfs.WriteFileAtomic(s.fs, path.Join(dir, acceptedEpochsFile), segment.FormatEpochs(epochs))
 }
 
 // removeDerived removes the files that describe the segments or the earlier replica, and stores a new log start.
@@ -306,7 +313,7 @@ func (s *Store) removeDerived(dir string, start kafkaproto.Offset) error {
 		name := path.Join(dir, e.Name())
 		derived := ownFile(e.Name()) && path.Ext(name) != ".log" && path.Ext(name) != ".cut" && name != marker.path(dir) &&
 			path.Ext(name) != remoteExt
-		if derived || slices.Contains([]string{forgetfulFile, divergedFile, replicaFile}, e.Name()) {
+		if derived || slices.Contains([]string{forgetfulFile, divergedFile, replicaFile, acceptedEpochsFile}, e.Name()) {
 			err = errors.Join(err, s.fs.RemoveAll(name))
 		}
 	}

@@ -204,10 +204,15 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 	return !offsetJumps && !termJumps
 }
 
-// confirmsEpoch judges the leader epoch of a last batch that no journal knows. The epoch checkpoint may lag, so without a
-// journal it refutes only a jump that would outrank a recovered log.
+// confirmsEpoch judges the leader epoch of a last batch that no journal knows. The epoch checkpoint may lag, so it can confirm
+// one but not refute it. Without a journal, only a jump that an earlier recovery has rejected counts as corrupt.
 func (c *copyScan) confirmsEpoch(h batch.Header) bool {
-	epochs, err := segment.ReadEpochs(c.must.fs, c.must.dir)
+	name := segment.EpochFile
+	if c.must.lost {
+		name = acceptedEpochsFile
+	}
+	data, _ := vfs.ReadFile(c.must.fs, path.Join(c.must.dir, name), maxEpochFile) // a missing file fails to parse
+	epochs, err := segment.ParseEpochs(data)
 	if c.must.lost && (err != nil || !salvage.Separates(c.lastTerm(), termOf(h))) {
 		return true
 	}

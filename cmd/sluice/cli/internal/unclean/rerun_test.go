@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -100,5 +101,33 @@ func TestBatchWithACorruptEpochDoesNotOutrankTheRecoveredLog(t *testing.T) {
 				t.Fatalf("after a power loss at operation %d, a later recovery keeps %d to %d of %s", operations, s.Start, s.End, s.Directory)
 			}
 		}
+	}
+}
+
+func TestLaggingEpochCheckpointRefutesNoBatch(t *testing.T) {
+	w := &world{T: t, rand: rand.New(rand.NewPCG(1, 0))}
+	disk := w.disk(nil)
+	w.withLog(disk, w.append)
+	f := w.read(disk, "")
+	lagging := f["t-0/leader-epoch-checkpoint"]
+	f.remove("journal/")
+
+	var end kafkaproto.Offset
+	disk = w.disk(f)
+	w.withLog(disk, func(l *store.Log) {
+		if w.append(l); !salvage.Separates(1, uint64(l.Term())) {
+			t.Fatalf("the term after a lost journal is %d", l.Term())
+		}
+		end = l.EndOffset()
+	})
+
+	aside, dir := make(files), "t-0."+strings.Repeat("a", 32)+damagedSuffix
+	for name, data := range w.read(disk, "t-0") {
+		aside[strings.Replace(name, "t-0", dir, 1)] = data
+	}
+	aside[dir+"/leader-epoch-checkpoint"] = lagging
+	w.disks = map[kafkaproto.NodeID]*vfs.PowerFS{1: w.disk(aside)}
+	if s := w.recover(0); s.Start != 0 || s.End != end {
+		t.Errorf("the offsets %d to %d are kept, want 0 to %d", s.Start, s.End, end)
 	}
 }

@@ -90,7 +90,7 @@ func (p *Plan) bucketIsAhead(a assignment) bool {
 		return up.Problem != "" && p.facts.Restored
 	}
 	return !slices.ContainsFunc(copies, func(c *candidate) bool {
-		return c.inUse && !c.contradicts && c.KnownEnd >= up.Manifest.End && c.Term >= up.Manifest.Name.Term
+		return c.inUse && !c.Interrupted && !c.contradicts && c.KnownEnd >= up.Manifest.End && c.Term >= up.Manifest.Name.Term
 	})
 }
 
