@@ -58,6 +58,8 @@ type Copy struct {
 	// Terms come from the readable batches, and JournalTerms from the journal. Both are in order.
 	Terms        []TermRange `json:"terms,omitempty"`
 	JournalTerms []TermRange `json:"journal_terms,omitempty"`
+	// Rejected is a batch with a valid CRC and a leader epoch that the journal contradicts, or zero.
+	Rejected TermRange `json:"-"`
 
 	Replica uint64 `json:"replica,omitempty"`
 	// Problem is empty if the log is intact.

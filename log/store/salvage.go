@@ -27,15 +27,15 @@ import (
 // interruptedReason is the content of damagedFile while Salvage works on a directory.
 const interruptedReason = salvage.InterruptedReason
 
-// acceptedEpochsFile lists the leader epochs of the batches in a directory that a recovery has set aside.
-const acceptedEpochsFile = "accepted-epochs"
+// rejectedEpochFile names a batch with a corrupt leader epoch, in a directory that a recovery has set aside.
+const rejectedEpochFile = "rejected-epoch"
 
 // keptRun is the part of a directory from which a log continues.
 type keptRun struct {
 	salvage.Range
-	logStart kafkaproto.Offset   // below Start if the bucket has the records before the run
-	from, to filePosition        // of the bytes to keep; equal if there are none
-	terms    []salvage.TermRange // of the whole directory
+	logStart kafkaproto.Offset // below Start if the bucket has the records before the run
+	from, to filePosition      // of the bytes to keep; equal if there are none
+	rejected salvage.TermRange // see salvage.Copy
 }
 
 // Salvage makes one run of records the committed content of a log. The other records of its directory move to one whose
@@ -105,7 +105,7 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 			keep.to = keep.from
 		}
 	}
-	keep.terms = c.Terms
+	keep.rejected = c.Rejected
 	if keep.logStart = keep.Start; to.Remote.State == bucket.Tiered {
 		if keep.logStart = to.LogStart; keep.Start > to.Remote.End {
 			return keep, false, fmt.Errorf("the records of %s begin at %d, and its objects end at %d", to.TP, keep.Start, to.Remote.End)
@@ -205,11 +205,10 @@ func (s *Store) KeepCopy(c salvage.Copy, name string) error {
 	if l := s.logOf(c.ID); l != nil && l.tp.String() == c.Directory {
 		s.detach(c.ID)
 	}
-	kept := path.Join(s.o.Dir, name)
-	if err := s.renameDirectory(path.Join(s.o.Dir, c.Directory), kept); err != nil {
+	if err := s.writeRejectedEpoch(path.Join(s.o.Dir, c.Directory), c.Rejected); err != nil {
 		return err
 	}
-	return s.writeAcceptedEpochs(kept, c.Terms)
+	return s.renameDirectory(path.Join(s.o.Dir, c.Directory), path.Join(s.o.Dir, name))
 }
 
 // Withdraw keeps the local replica of a partition offline until the metadata replaces it. It creates the directory if that
@@ -263,13 +262,13 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	if err := l.replaceRemoteMarker(to.Remote); err != nil {
 		return err
 	}
+	if err := s.writeRejectedEpoch(rest, keep.rejected); err != nil {
+		return err
+	}
 	if err := s.moveOutside(l.dir, rest, keep); err != nil {
 		return err
 	}
 	if _, err := s.fs.Stat(rest); err == nil { // a later recovery can weigh the rest only if it names its topic
-		if err := s.writeAcceptedEpochs(rest, keep.terms); err != nil {
-			return err
-		}
 		if err := segment.WriteMetadata(s.fs, rest, l.id.Topic); err != nil {
 			return err
 		}
@@ -290,14 +289,16 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), to.Append)
 }
 
-// writeAcceptedEpochs keeps the verdict of a scan that had the journal. A batch that it rejected for its leader epoch must
-// not outrank the recovered log later.
-func (s *Store) writeAcceptedEpochs(dir string, terms []salvage.TermRange) error {
-	var epochs []segment.EpochStart
-	for _, t := range terms {
-		epochs = append(epochs, segment.EpochStart{Epoch: kafkaproto.LeaderEpoch(t.Term), Start: t.Start})
+// writeRejectedEpoch keeps the verdict of a scan that had the journal, so that the batch does not outrank the recovered log later.
+func (s *Store) writeRejectedEpoch(dir string, rejected salvage.TermRange) error {
+	if rejected.Term == 0 {
+		return nil
 	}
-	return vfs.WriteFileAtomic(s.fs, path.Join(dir, acceptedEpochsFile), segment.FormatEpochs(epochs))
+	if err := errors.Join(s.fs.MkdirAll(dir, 0o755), s.fs.SyncDir(s.o.Dir)); err != nil {
+		return err
+	}
+	batchStart := segment.EpochStart{Epoch: kafkaproto.LeaderEpoch(rejected.Term), Start: rejected.Start}
+	return vfs.WriteFileAtomic(s.fs, path.Join(dir, rejectedEpochFile), segment.FormatEpochs([]segment.EpochStart{batchStart}))
 }
 
 // removeDerived removes the files that describe the segments or the earlier replica, and stores a new log start.
@@ -313,7 +314,7 @@ func (s *Store) removeDerived(dir string, start kafkaproto.Offset) error {
 		name := path.Join(dir, e.Name())
 		derived := ownFile(e.Name()) && path.Ext(name) != ".log" && path.Ext(name) != ".cut" && name != marker.path(dir) &&
 			path.Ext(name) != remoteExt
-		if derived || slices.Contains([]string{forgetfulFile, divergedFile, replicaFile, acceptedEpochsFile}, e.Name()) {
+		if derived || slices.Contains([]string{forgetfulFile, divergedFile, replicaFile, rejectedEpochFile}, e.Name()) {
 			err = errors.Join(err, s.fs.RemoveAll(name))
 		}
 	}

@@ -151,7 +151,7 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 	if marker, _ := findRemoteMarker(files.Other); c.Remote.State == bucket.Off && (scan.must.lost || c.Interrupted) {
 		c.Remote = marker.record().Pointer
 	}
-	c.Runs, c.runStarts, c.Terms = scan.runs, scan.runStarts, scan.terms
+	c.Runs, c.runStarts, c.Terms, c.Rejected = scan.runs, scan.runStarts, scan.terms, scan.rejected
 	if c.Remote.State == bucket.Tiered {
 		c.Samples = slices.DeleteFunc(scan.samples, func(s salvage.Sample) bool { return s.Offset < c.Remote.End })
 	}

@@ -33,7 +33,8 @@ type copyScan struct {
 	runs      []salvage.Range
 	runStarts []filePosition
 	terms     []salvage.TermRange
-	samples   []salvage.Sample // one for each term with records
+	samples   []salvage.Sample  // one for each term with records
+	rejected  salvage.TermRange // see salvage.Copy
 	problems  []scanProblem
 	holes     int // how many of the problems are gaps between segments
 
@@ -204,19 +205,21 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 	return !offsetJumps && !termJumps
 }
 
-// confirmsEpoch judges the leader epoch of a last batch that no journal knows. The epoch checkpoint may lag, so it can confirm
-// one but not refute it. Without a journal, only a jump that an earlier recovery has rejected counts as corrupt.
-func (c *copyScan) confirmsEpoch(h batch.Header) bool {
-	name := segment.EpochFile
+// confirmsEpoch judges the leader epoch of a last batch that no journal knows, and notes the highest that it rejects. The epoch
+// checkpoint may lag, so it can confirm one but not refute it. Without a journal, only an earlier recovery's verdict does.
+func (c *copyScan) confirmsEpoch(h batch.Header) (confirmed bool) {
 	if c.must.lost {
-		name = acceptedEpochsFile
+		data, _ := vfs.ReadFile(c.must.fs, path.Join(c.must.dir, rejectedEpochFile), maxEpochFile) // most directories have none
+		rejected, _ := segment.ParseEpochs(data)
+		confirmed = !slices.Contains(rejected, segment.EpochStart{Epoch: h.LeaderEpoch, Start: h.BaseOffset})
+	} else {
+		epochs, _ := segment.ReadEpochs(c.must.fs, c.must.dir) // an unreadable file confirms nothing
+		confirmed = slices.ContainsFunc(epochs, func(e segment.EpochStart) bool { return e.Epoch == h.LeaderEpoch })
 	}
-	data, _ := vfs.ReadFile(c.must.fs, path.Join(c.must.dir, name), maxEpochFile) // a missing file fails to parse
-	epochs, err := segment.ParseEpochs(data)
-	if c.must.lost && (err != nil || !salvage.Separates(c.lastTerm(), termOf(h))) {
-		return true
+	if !confirmed && termOf(h) > c.rejected.Term {
+		c.rejected = salvage.TermRange{Range: salvage.Range{Start: h.BaseOffset, End: h.NextOffset()}, Term: termOf(h)}
 	}
-	return slices.ContainsFunc(epochs, func(e segment.EpochStart) bool { return e.Epoch == h.LeaderEpoch })
+	return confirmed
 }
 
 // headerAt returns the header at a position of segment i, or at the end of that segment the first one of a later segment.
