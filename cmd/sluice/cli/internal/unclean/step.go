@@ -162,23 +162,30 @@ func longest(runs []salvage.Range) salvage.Range {
 	return slices.MaxFunc(runs, func(a, b salvage.Range) int { return cmp.Or(cmp.Compare(a.Len(), b.Len()), cmp.Compare(a.End, b.End)) })
 }
 
+// knownOffsets bounds the records that a partition is known to have held and not deleted.
+func knownOffsets(copies []*candidate, up Uploaded) (start, end kafkaproto.Offset) {
+	start, end = up.start(), up.Pointer.End
+	for _, c := range copies {
+		if c.KnownStart <= c.valid {
+			start = max(start, c.KnownStart)
+		}
+		if c.inUse || c.valid == noLimit {
+			end = max(end, c.KnownEnd)
+		}
+	}
+	return start, max(end, start)
+}
+
 // step decides how a partition continues.
 func (p *Plan) step(a assignment) Step {
 	s := Step{Partition: a.name().String(), Broker: -1, nextReplica: a.State.NextReplica, replicas: a.State.Replicas}
 	s.target.ID = a.ID
 	copies, up := p.weigh(a)
 	term := max(salvage.MinTerm(a.State.Version), up.Pointer.Manifest.Term)
-	s.KnownStart, s.KnownEnd = up.start(), up.Pointer.End
 	for _, c := range copies {
 		term = max(term, c.Term)
-		if c.KnownStart <= c.valid {
-			s.KnownStart = max(s.KnownStart, c.KnownStart)
-		}
-		if c.inUse || c.valid == noLimit {
-			s.KnownEnd = max(s.KnownEnd, c.KnownEnd)
-		}
 	}
-	s.KnownEnd = max(s.KnownEnd, s.KnownStart)
+	s.KnownStart, s.KnownEnd = knownOffsets(copies, up)
 	chosen, kept, backup := p.chooseWith(up, a, copies, s.KnownStart)
 	var doubtful *candidate
 	if kept.Len() == 0 {
