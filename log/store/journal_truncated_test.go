@@ -143,7 +143,7 @@ func TestBatchWithinATornRecordIsNoLaterTerm(t *testing.T) {
 	inner.SetLeaderEpoch(99)
 	outer := values(1, string(inner), "torn")
 	outer.SetBaseOffset(1)
-	outer.SetLeaderEpoch(kafkaproto.LeaderEpoch(l.Term()))
+	outer.SetLeaderEpoch(l.Term())
 	r.start() // It writes what only the write-ahead log had.
 	r.crash(vfs.KillCrash)
 	data := must(vfs.ReadFile(r.disk, name, 1<<20))
