@@ -1,7 +1,9 @@
 package store
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strconv"
@@ -95,6 +97,23 @@ func lostDirectory(g *journal.GroupState) error {
 	}
 	return kafkaproto.Corruptf("offsets %d to %d were synced, and its directory is missing, or its %s names "+
 		"another topic", start, end-1, segment.MetadataFile)
+}
+
+// NoteUnidentified lets OpenLog return a corrupt log if the partition's directory has no readable topic id and the journal
+// does not know the partition either. OpenLog would fail otherwise. The directory stays until ReplaceLog sets it aside.
+func (s *Store) NoteUnidentified(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.logs[id] != nil || s.mu.absent[id] != nil || s.mu.names[tp] != nil {
+		return
+	}
+	dir := path.Join(s.o.Dir, tp.String())
+	if st, err := s.fs.Stat(dir); err != nil || !st.IsDir() {
+		return
+	}
+	if _, err := segment.ReadMetadata(s.fs, dir); errors.Is(err, fs.ErrNotExist) || kafkaproto.IsCorrupt(err) {
+		s.mu.absent[id] = kafkaproto.Corruptf("%s has no readable %s", dir, segment.MetadataFile)
+	}
 }
 
 // openAbsentLocked opens a log whose directory is missing: offline when records were in it, which are to be

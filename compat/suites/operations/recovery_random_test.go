@@ -154,8 +154,9 @@ func TestRecoveryOfRandomDamage(t *testing.T) {
 	run := tier.Of(t, 2, 0)
 	t.Cleanup(func() { run.Report(t, "recoveries of three brokers from random damage") })
 	seeds := []uint64{
-		930000, // no file is left that shows the trim
-		930001, // both brokers of pair lose its directory and their journals
+		930000,     // no file is left that shows the trim
+		930001,     // both brokers of pair lose its directory and their journals
+		1799508755, // one broker of pair loses its partition.metadata and its journal
 	}
 	for _, seed := range slices.AppendSeq(seeds, run.Seeds()) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
