@@ -64,9 +64,10 @@ func (r *logRecovery) isAheadOfJournal(h batch.Header) bool {
 	return !replicated(r.g.Conf.State) && h.BaseOffset >= r.g.Synced.Offset && int64(h.LeaderEpoch) > int64(r.g.LastTerm())
 }
 
-// checkTail must pass before the segments from i on lose bytes. It searches behind the bad bytes for a term that is ahead
-// of the journal. After a crash it needs the epoch checkpoint as a second sign, because a torn record may contain a batch.
-func (r *logRecovery) checkTail(i int) error {
+// checkTail must pass before the segments from i on lose the bytes that follow the offset end. A clean stop leaves no torn
+// tail, so any batch behind the bad bytes fails it. After a crash a torn record may contain a batch, so both that batch and
+// the epoch checkpoint must be ahead of the journal.
+func (r *logRecovery) checkTail(i int, end kafkaproto.Offset) error {
 	if r.o.lost || replicated(r.g.Conf.State) {
 		return nil
 	}
@@ -80,6 +81,21 @@ func (r *logRecovery) checkTail(i int) error {
 	}
 	if scan.end > r.g.Synced.Offset && scan.lastTerm() > r.g.LastTerm() {
 		return kafkaproto.Corruptf("%s has corrupt or missing bytes before a batch of leader epoch %d, which the journal lacks", r.l.dir, scan.lastTerm())
+	}
+	if n := len(scan.terms); r.o.clean && n > 0 && scan.terms[n-1].End > end {
+		return kafkaproto.Corruptf("%s has corrupt or missing bytes at offset %d, and batches up to offset %d, which the journal lacks",
+			r.l.dir, end, scan.terms[n-1].End-1)
+	}
+	return nil
+}
+
+// checkLastEpoch keeps a new journal from adopting a corrupt leader epoch, which would outrank every other replica.
+func (r *logRecovery) checkLastEpoch(i int) error {
+	if !r.o.lost {
+		return nil
+	}
+	if pos, isCorrupt := segment.CorruptLastEpoch(r.l.store.fs, r.l.dir, r.bases[i]); isCorrupt {
+		return kafkaproto.Corruptf("%s: the batch at position %d has a corrupt leader epoch", path.Join(r.l.dir, segmentName(r.bases[i])+".log"), pos)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -150,4 +151,61 @@ func TestBatchWithinATornRecordIsNoLaterTerm(t *testing.T) {
 	noError(t, vfs.WriteFileAtomic(r.disk, name, append(data, outer[:len(outer)-2]...)))
 	r.start()
 	wantValues(t, readAll(t, r.strict(1), 0), 0, []string{"first"})
+}
+
+func TestCleanStopLeavesNoBatchBehindATail(t *testing.T) {
+	for _, hasBatch := range []bool{false, true} {
+		fsys := vfs.Memory()
+		o, cfg := testOptions(t, fsys, clock.NewManual(testStart)), Config{Strict: true}
+		s := openStore(t, o)
+		l := openLog(t, s, 1, cfg)
+		appendTo(t, l, values(1, "first"))
+		commitAll(t, l)
+		name, later := l.mu.active.Path(), values(1, "later")
+		later.SetBaseOffset(2)
+		later.SetLeaderEpoch(kafkaproto.LeaderEpoch(l.Term()))
+		closeStore(t, s)
+
+		data := append(must(vfs.ReadFile(fsys, name, 1<<20)), "bad bytes"...)
+		if hasBatch {
+			data = append(data, later...)
+		}
+		noError(t, vfs.WriteFileAtomic(fsys, name, data))
+		s = openStore(t, o)
+		err := must(s.OpenLog(testID(1), testTP(1), cfg)).Offline()
+		if isWhole := bytes.Equal(must(vfs.ReadFile(fsys, name, 1<<20)), data); kafkaproto.IsCorrupt(err) != hasBatch || isWhole != hasBatch {
+			t.Errorf("with a batch: %v; the file is whole: %v; offline: %v", hasBatch, isWhole, err)
+		}
+		closeStore(t, s)
+	}
+}
+
+func TestLostJournalAdoptsNoCorruptEpoch(t *testing.T) {
+	for name, c := range map[string]struct {
+		change    func(b batch.Batch)
+		isCorrupt bool
+	}{
+		"intact":        {func(batch.Batch) {}, false},
+		"corrupt epoch": {func(b batch.Batch) { b.SetLeaderEpoch(b.Header().LeaderEpoch | 0x7f<<24) }, true},
+		"another batch": {func(b batch.Batch) { copy(b[16:], values(1, "other")[16:]) }, false},
+	} {
+		fsys := vfs.Memory()
+		o, cfg := testOptions(t, fsys, clock.NewManual(testStart)), Config{Strict: true}
+		s := openStore(t, o)
+		l := openLog(t, s, 1, cfg)
+		appendTo(t, l, values(1, "first"))
+		commitAll(t, l)
+		file := l.mu.active.Path()
+		closeStore(t, s)
+
+		data := must(vfs.ReadFile(fsys, file, 1<<20))
+		c.change(data)
+		noError(t, vfs.WriteFileAtomic(fsys, file, data))
+		noError(t, fsys.RemoveAll(path.Join("/data", journalDir)))
+		s = openStore(t, o)
+		if err := must(s.OpenLog(testID(1), testTP(1), cfg)).Offline(); kafkaproto.IsCorrupt(err) != c.isCorrupt {
+			t.Errorf("%s: offline: %v", name, err)
+		}
+		closeStore(t, s)
+	}
 }

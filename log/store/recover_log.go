@@ -203,7 +203,7 @@ func (r *logRecovery) openSegment(i int) error {
 	if sealed && r.openCataloged(r.bases[i]) {
 		return nil
 	}
-	if err := r.checkSize(i, whole); err != nil {
+	if err := errors.Join(r.checkLastEpoch(i), r.checkSize(i, whole)); err != nil {
 		return err
 	}
 	seg, err := segment.Open(r.l.store.fs, r.l.dir, r.bases[i], r.l.segmentOptions(""), sealed)
@@ -369,7 +369,7 @@ func (r *logRecovery) cut(i int, rec segment.Recovered) error {
 	if errors.Is(rec.Cause, errJournalTruncated) {
 		return rec.Cause
 	}
-	if err := r.checkTail(i); err != nil {
+	if err := r.checkTail(i, r.segs[i].NextOffset()); err != nil {
 		return err
 	}
 	if r.o.lost {

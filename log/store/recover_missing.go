@@ -77,7 +77,7 @@ func (r *logRecovery) enter(i int) (stop bool, err error) {
 		r.end = base
 		return false, nil
 	case base > r.end && r.end >= r.g.Synced.Offset:
-		if err := r.checkTail(i); err != nil {
+		if err := r.checkTail(i, r.end); err != nil {
 			return false, err
 		}
 		r.changed = true

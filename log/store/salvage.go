@@ -27,15 +27,12 @@ import (
 // interruptedReason is the content of damagedFile while Salvage works on a directory.
 const interruptedReason = salvage.InterruptedReason
 
-// rejectedEpochFile names a batch with a corrupt leader epoch, in a directory that a recovery has set aside.
-const rejectedEpochFile = "rejected-epoch"
-
 // keptRun is the part of a directory from which a log continues.
 type keptRun struct {
 	salvage.Range
 	logStart kafkaproto.Offset // below Start if the bucket has the records before the run
 	from, to filePosition      // of the bytes to keep; equal if there are none
-	rejected salvage.TermRange // see salvage.Copy
+	findings findings
 }
 
 // Salvage makes one run of records the committed content of a log. The other records of its directory move to one whose
@@ -105,7 +102,7 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 			keep.to = keep.from
 		}
 	}
-	keep.rejected = c.Rejected
+	keep.findings = findingsOf(c.Copy)
 	if keep.logStart = keep.Start; to.Remote.State == bucket.Tiered {
 		if keep.logStart = to.LogStart; keep.Start > to.Remote.End {
 			return keep, false, fmt.Errorf("the records of %s begin at %d, and its objects end at %d", to.TP, keep.Start, to.Remote.End)
@@ -205,7 +202,7 @@ func (s *Store) KeepCopy(c salvage.Copy, name string) error {
 	if l := s.logOf(c.ID); l != nil && l.tp.String() == c.Directory {
 		s.detach(c.ID)
 	}
-	if err := s.writeRejectedEpoch(path.Join(s.o.Dir, c.Directory), c.Rejected); err != nil {
+	if err := findingsOf(c).write(s.fs, path.Join(s.o.Dir, c.Directory)); err != nil {
 		return err
 	}
 	return s.renameDirectory(path.Join(s.o.Dir, c.Directory), path.Join(s.o.Dir, name))
@@ -262,10 +259,10 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	if err := l.replaceRemoteMarker(to.Remote); err != nil {
 		return err
 	}
-	if err := s.writeRejectedEpoch(rest, keep.rejected); err != nil {
+	if err := keep.findings.write(s.fs, l.dir); err != nil { // for a repetition, which misses the segments that have moved
 		return err
 	}
-	if err := s.moveOutside(l.dir, rest, keep); err != nil {
+	if err := s.moveOutside(l.dir, &restDir{path: rest, findings: keep.findings}, keep); err != nil {
 		return err
 	}
 	if _, err := s.fs.Stat(rest); err == nil { // a later recovery can weigh the rest only if it names its topic
@@ -289,18 +286,6 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), to.Append)
 }
 
-// writeRejectedEpoch keeps the verdict of a scan that had the journal, so that the batch does not outrank the recovered log later.
-func (s *Store) writeRejectedEpoch(dir string, rejected salvage.TermRange) error {
-	if rejected.Term == 0 {
-		return nil
-	}
-	if err := errors.Join(s.fs.MkdirAll(dir, 0o755), s.fs.SyncDir(s.o.Dir)); err != nil {
-		return err
-	}
-	batchStart := segment.EpochStart{Epoch: kafkaproto.LeaderEpoch(rejected.Term), Start: rejected.Start}
-	return vfs.WriteFileAtomic(s.fs, path.Join(dir, rejectedEpochFile), segment.FormatEpochs([]segment.EpochStart{batchStart}))
-}
-
 // removeDerived removes the files that describe the segments or the earlier replica, and stores a new log start.
 func (s *Store) removeDerived(dir string, start kafkaproto.Offset) error {
 	var marker startMarker
@@ -314,7 +299,7 @@ func (s *Store) removeDerived(dir string, start kafkaproto.Offset) error {
 		name := path.Join(dir, e.Name())
 		derived := ownFile(e.Name()) && path.Ext(name) != ".log" && path.Ext(name) != ".cut" && name != marker.path(dir) &&
 			path.Ext(name) != remoteExt
-		if derived || slices.Contains([]string{forgetfulFile, divergedFile, replicaFile, rejectedEpochFile}, e.Name()) {
+		if derived || slices.Contains([]string{forgetfulFile, divergedFile, replicaFile, findingsFile}, e.Name()) {
 			err = errors.Join(err, s.fs.RemoveAll(name))
 		}
 	}
@@ -322,7 +307,7 @@ func (s *Store) removeDerived(dir string, start kafkaproto.Offset) error {
 }
 
 // moveOutside moves the bytes before and after a run to the directory rest.
-func (s *Store) moveOutside(dir, rest string, keep keptRun) error {
+func (s *Store) moveOutside(dir string, rest *restDir, keep keptRun) error {
 	files, err := segment.List(s.fs, dir)
 	if err != nil {
 		return err
@@ -360,22 +345,22 @@ func (s *Store) moveOutside(dir, rest string, keep keptRun) error {
 	return nil
 }
 
-// moveTo durably moves a file into a directory of the data directory.
-func (s *Store) moveTo(dir, name string) error {
-	if err := errors.Join(s.fs.MkdirAll(dir, 0o755), s.fs.SyncDir(s.o.Dir)); err != nil {
+// moveTo durably moves a file into rest.
+func (s *Store) moveTo(rest *restDir, name string) error {
+	if err := rest.create(s.fs); err != nil {
 		return err
 	}
-	return errors.Join(s.fs.Rename(name, path.Join(dir, path.Base(name))), s.fs.SyncDir(dir), s.fs.SyncDir(path.Dir(name)))
+	return errors.Join(s.fs.Rename(name, path.Join(rest.path, path.Base(name))), s.fs.SyncDir(rest.path), s.fs.SyncDir(path.Dir(name)))
 }
 
-// moveTailTo truncates a segment to size, after saving the rest in dir as the segment at next.
-func (s *Store) moveTailTo(dir, name string, size int64, next kafkaproto.Offset) error {
-	if err := errors.Join(s.fs.MkdirAll(dir, 0o755), s.fs.SyncDir(s.o.Dir)); err != nil {
+// moveTailTo truncates a segment to size, after saving its tail in rest as the segment at next.
+func (s *Store) moveTailTo(rest *restDir, name string, size int64, next kafkaproto.Offset) error {
+	if err := rest.create(s.fs); err != nil {
 		return err
 	}
-	saved := path.Join(dir, segmentName(next)+".log")
+	saved := path.Join(rest.path, segmentName(next)+".log")
 	if _, err := s.fs.Stat(saved); err == nil {
-		saved = path.Join(dir, fmt.Sprintf("%s.%d.cut", strings.TrimSuffix(path.Base(name), ".log"), size))
+		saved = path.Join(rest.path, fmt.Sprintf("%s.%d.cut", strings.TrimSuffix(path.Base(name), ".log"), size))
 	}
 	return s.o.Gate.Pass("the end of "+name, gate.Copy(saved, s.copyBytes(name, size, math.MaxInt64, saved)), func() error {
 		f, err := s.fs.OpenFile(name, os.O_RDWR, 0)

@@ -30,6 +30,7 @@ type copyScan struct {
 	bases []kafkaproto.Offset
 	visit func(batch.Batch, filePosition) // may be nil
 
+	earlier   findings
 	runs      []salvage.Range
 	runStarts []filePosition
 	terms     []salvage.TermRange
@@ -55,6 +56,7 @@ func unjournaled(fsys vfs.FS, dir string) inventory {
 
 // run returns only errors that are no corruption.
 func (c *copyScan) run() error {
+	c.earlier = readFindings(c.must.fs, c.must.dir)
 	for i, base := range c.bases {
 		if c.inRun && base > c.end {
 			if err := c.checkHole(c.bases[i-1], base); kafkaproto.IsCorrupt(err) {
@@ -79,7 +81,8 @@ func (c *copyScan) checkHole(previous, base kafkaproto.Offset) error {
 	if err != nil {
 		return err
 	}
-	compacted := (sum == nil || sum.BaseIndex == 0) && (must.lost || base <= must.g.Window.FirstOffset)
+	compacted := (sum == nil || sum.BaseIndex == 0) && (must.lost || base <= must.g.Window.FirstOffset) &&
+		!c.earlier.breaksWithin(c.end, base)
 	short := must.size(previous, c.size, false)
 	must.g, must.lost = &journal.GroupState{}, false // a hole counts even below the log start, which the operator can lower
 	return errors.Join(short, must.hole(c.end, base, compacted))
@@ -198,7 +201,7 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 		if dense := i == len(c.bases)-1 || sum != nil && sum.BaseIndex != 0; dense && c.inRun && h.BaseOffset > c.end {
 			return false
 		}
-		return !c.must.lost && (termOf(h) <= known || c.lastTerm() > known) || c.confirmsEpoch(h)
+		return !c.must.lost && (termOf(h) <= known || c.lastTerm() > known) || c.confirmsEpoch(i, h, pos)
 	}
 	offsetJumps := c.end < next.BaseOffset && next.BaseOffset < h.NextOffset() && h.BaseOffset > c.end
 	termJumps := c.lastTerm() <= termOf(next) && termOf(next) < termOf(h)
@@ -206,18 +209,18 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 }
 
 // confirmsEpoch judges the leader epoch of a last batch that no journal knows, and notes the highest that it rejects. The epoch
-// checkpoint may lag, so it can confirm one but not refute it. Without a journal, only an earlier recovery's verdict does.
-func (c *copyScan) confirmsEpoch(h batch.Header) (confirmed bool) {
+// checkpoint may lag, so it can confirm one but not refute it. Without a journal, only the summary or an earlier recovery does.
+func (c *copyScan) confirmsEpoch(i int, h batch.Header, pos int64) (confirmed bool) {
+	term := salvage.TermRange{Range: salvage.Range{Start: h.BaseOffset, End: h.NextOffset()}, Term: termOf(h)}
 	if c.must.lost {
-		data, _ := vfs.ReadFile(c.must.fs, path.Join(c.must.dir, rejectedEpochFile), maxEpochFile) // most directories have none
-		rejected, _ := segment.ParseEpochs(data)
-		confirmed = !slices.Contains(rejected, segment.EpochStart{Epoch: h.LeaderEpoch, Start: h.BaseOffset})
+		at, isCorrupt := segment.CorruptLastEpoch(c.must.fs, c.must.dir, c.bases[i])
+		confirmed = term != c.earlier.Rejected && (!isCorrupt || at != pos)
 	} else {
 		epochs, _ := segment.ReadEpochs(c.must.fs, c.must.dir) // an unreadable file confirms nothing
 		confirmed = slices.ContainsFunc(epochs, func(e segment.EpochStart) bool { return e.Epoch == h.LeaderEpoch })
 	}
-	if !confirmed && termOf(h) > c.rejected.Term {
-		c.rejected = salvage.TermRange{Range: salvage.Range{Start: h.BaseOffset, End: h.NextOffset()}, Term: termOf(h)}
+	if !confirmed && term.Term > c.rejected.Term {
+		c.rejected = term
 	}
 	return confirmed
 }

@@ -13,13 +13,13 @@ import (
 // keptSuffix follows the name of a segment on the complete copy of its readable beginning.
 const keptSuffix = ".kept"
 
-// keepPrefix is moveTailTo for a tail that is unreadable and so cannot be copied. The whole file moves to dir, and a copy
+// keepPrefix is moveTailTo for a tail that is unreadable and so cannot be copied. The whole file moves to rest, and a copy
 // of its first size bytes takes its place. After a crash between the two renames, listFinished does the second.
-func (s *Store) keepPrefix(dir, name string, size int64) error {
+func (s *Store) keepPrefix(rest *restDir, name string, size int64) error {
 	if err := s.copyBytes(name, 0, size, name+keptSuffix); err != nil {
 		return err
 	}
-	if err := s.moveTo(dir, name); err != nil {
+	if err := s.moveTo(rest, name); err != nil {
 		return err
 	}
 	if err := s.fs.Rename(name+keptSuffix, name); err != nil {

@@ -342,6 +342,9 @@ func TestRareDamage(t *testing.T) {
 		"a replica has also lost its id, and the power fails":           {1799461931},
 		"files that are newer than their journal are corrupt":           {1799464032, 1799464220},
 		"only the last batch has a term that the journal lacks":         {1799463838, 1799464320},
+		"newer, corrupt files are in the journal's last term":           {1799508317},
+		"a gap is set aside without its indexes, and the power fails":   {1799514803},
+		"the last epoch is corrupt, and the journal is lost":            {1799517053},
 	} {
 		for _, seed := range seeds {
 			t.Run(name, func(t *testing.T) { recoverDamagedCopies(t, seed) })
