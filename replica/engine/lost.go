@@ -96,7 +96,7 @@ func (g *managedPeers) admit(p *Partition, from kafkaproto.NodeID, m *raftdata.M
 // was removed from the partition is no part of it any more, whatever it holds.
 func (e *Engine) openLog(s *Spec) (*store.Log, error) {
 	self := s.replicaOn(e.self)
-	if slices.Contains(s.Lost, self) || slices.ContainsFunc(s.Healing, func(m Replica) bool { return m.ID == self }) {
+	if slices.Contains(s.Lost, self) || slices.ContainsFunc(s.Adding, func(m Replica) bool { return m.ID == self }) {
 		e.store.NoteUnidentified(s.ID, s.TP) // Only a replica that is open can be reported and replaced.
 	}
 	l, err := e.store.OpenLog(s.ID, s.TP, s.Config)

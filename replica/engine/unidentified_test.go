@@ -41,19 +41,22 @@ func (b *testBroker) directoriesWithRecords() (names []string) {
 }
 
 func TestUnidentifiedDirectoryIsReplaced(t *testing.T) {
-	for name, opensLostReplica := range map[string]bool{"after its report": true, "after a restart": false} {
+	next := append(on(1, 2), Replica{ID: 31, Node: 3})
+	for name, c := range map[string]struct {
+		opensLostReplica bool
+		healing          []Replica
+	}{"after its report": {true, next[2:]}, "after a restart": {false, next[2:]}, "in a reassignment": {}} {
 		t.Run(name, func(t *testing.T) {
 			withUnidentified(t, func(t *testing.T, f *fabric, b *testBroker) {
 				own := partitionName(1).String()
-				if opensLostReplica {
+				if c.opensLostReplica {
 					f.open(Spec{Replicas: on(1, 2, 3), Lost: []uint64{30}})
 					if got := b.directoriesWithRecords(); !f.at(3).Damaged() || !slices.Equal(got, []string{own}) {
 						t.Fatalf("damaged: %v, with the directories %v", f.at(3).Damaged(), got)
 					}
 				}
 
-				next := append(on(1, 2), Replica{ID: 31, Node: 3})
-				f.open(Spec{Replicas: next, Adding: next[2:], Healing: next[2:]})
+				f.open(Spec{Replicas: next, Adding: next[2:], Healing: c.healing})
 				wantPlaced(t, f, 1, next)
 				f.same(1, 2, 3)
 				if got := b.directoriesWithRecords(); len(got) != 2 || got[0] != own || !strings.HasSuffix(got[1], "-lost") {
