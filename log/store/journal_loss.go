@@ -64,9 +64,9 @@ func (r *logRecovery) isAheadOfJournal(h batch.Header) bool {
 	return !replicated(r.g.Conf.State) && h.BaseOffset >= r.g.Synced.Offset && int64(h.LeaderEpoch) > int64(r.g.LastTerm())
 }
 
-// checkTail must pass before the segments from i on lose the bytes that follow the offset end. A clean stop leaves no torn
-// tail, so any batch behind the bad bytes fails it. After a crash a torn record may contain a batch, so both that batch and
-// the epoch checkpoint must be ahead of the journal.
+// checkTail must pass before the segments from i on lose the bytes that follow the offset end. It searches behind the bad
+// bytes for a term that is ahead of the journal, or for any batch if the log was closed. After a crash it needs the epoch
+// checkpoint as a second sign, because a torn record may contain a batch.
 func (r *logRecovery) checkTail(i int, end kafkaproto.Offset) error {
 	if r.o.lost || replicated(r.g.Conf.State) {
 		return nil
@@ -82,11 +82,20 @@ func (r *logRecovery) checkTail(i int, end kafkaproto.Offset) error {
 	if scan.end > r.g.Synced.Offset && scan.lastTerm() > r.g.LastTerm() {
 		return kafkaproto.Corruptf("%s has corrupt or missing bytes before a batch of leader epoch %d, which the journal lacks", r.l.dir, scan.lastTerm())
 	}
-	if n := len(scan.terms); r.o.clean && n > 0 && scan.terms[n-1].End > end {
+	if n := len(scan.terms); r.o.clean && n > 0 && scan.terms[n-1].End > end && r.wasClosed() {
 		return kafkaproto.Corruptf("%s has corrupt or missing bytes at offset %d, and batches up to offset %d, which the journal lacks",
 			r.l.dir, end, scan.terms[n-1].End-1)
 	}
 	return nil
+}
+
+// wasClosed reports whether the indexes of the active segment end where its file does. A clean stop alone does not prove
+// that there is no torn tail: the directory may have been missing since a power loss.
+func (r *logRecovery) wasClosed() bool {
+	base := r.bases[len(r.bases)-1]
+	sum, _ := segment.ReadSummary(r.l.store.fs, r.l.dir, base) // an unreadable summary shows nothing
+	st, err := r.l.store.fs.Stat(path.Join(r.l.dir, segmentName(base)+".log"))
+	return sum != nil && err == nil && !sum.Sealed && sum.LogSize == st.Size()
 }
 
 // checkLastEpoch keeps a new journal from adopting a corrupt leader epoch, which would outrank every other replica.

@@ -2,9 +2,11 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
+	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -153,28 +155,72 @@ func TestBatchWithinATornRecordIsNoLaterTerm(t *testing.T) {
 	wantValues(t, readAll(t, r.strict(1), 0), 0, []string{"first"})
 }
 
-func TestCleanStopLeavesNoBatchBehindATail(t *testing.T) {
-	for _, hasBatch := range []bool{false, true} {
-		fsys := vfs.Memory()
-		o, cfg := testOptions(t, fsys, clock.NewManual(testStart)), Config{Strict: true}
-		s := openStore(t, o)
+func TestClosedLogIsNotTruncatedInTheJournalsTerm(t *testing.T) {
+	disk, journals := vfs.PowerLoss(1), path.Join("/data", journalDir)
+	open := func() *Store { return openStore(t, testOptions(t, disk, clock.NewManual(testStart))) }
+	cfg := Config{SegmentBytes: 500, Strict: true}
+	s := open()
+	l := openLog(t, s, 1, cfg)
+	appendTo(t, l, values(1, "first"))
+	commitAll(t, l)
+	name, size, term := l.mu.active.Path(), l.mu.active.Size(), l.Term()
+	closeStore(t, s)
+	older := filesWithExt(disk, journals, ".wal")
+
+	noError(t, disk.RemoveAll("/data"))
+	s = open()
+	l = openLog(t, s, 1, cfg)
+	for range 12 {
+		appendTo(t, l, values(1, "first"))
+	}
+	commitAll(t, l)
+	if l.Term() != term {
+		t.Fatalf("the terms are %d and %d", term, l.Term())
+	}
+	closeStore(t, s)
+	noError(t, errors.Join(disk.RemoveAll(journals), disk.MkdirAll(journals, 0o755)))
+	for name, content := range older {
+		noError(t, vfs.WriteFileAtomic(disk, name, content))
+	}
+	data := must(vfs.ReadFile(disk, name, 1<<20))
+	data[size+16] ^= 0xff
+	noError(t, vfs.WriteFileAtomic(disk, name, data))
+
+	want := filesWithExt(disk, l.dir, ".log")
+	s = open()
+	if err := must(s.OpenLog(testID(1), testTP(1), cfg)).Offline(); !kafkaproto.IsCorrupt(err) {
+		t.Errorf("the log is offline with %v", err)
+	}
+	closeStore(t, s)
+	if !maps.EqualFunc(filesWithExt(disk, l.dir, ".log"), want, bytes.Equal) {
+		t.Error("the start has changed the segments")
+	}
+}
+
+func TestTornTailOutlastsACleanStopWithoutItsLog(t *testing.T) {
+	for seed := range uint64(60) {
+		disk, cfg := vfs.PowerLoss(seed), Config{SegmentBytes: 30000, RetentionAge: -1, RetentionBytes: -1}
+		open := func() *Store { return openStore(t, salvageOptions(t, disk)) }
+		s := open()
 		l := openLog(t, s, 1, cfg)
 		appendTo(t, l, values(1, "first"))
 		commitAll(t, l)
-		name, later := l.mu.active.Path(), values(1, "later")
-		later.SetBaseOffset(2)
-		later.SetLeaderEpoch(kafkaproto.LeaderEpoch(l.Term()))
 		closeStore(t, s)
-
-		data := append(must(vfs.ReadFile(fsys, name, 1<<20)), "bad bytes"...)
-		if hasBatch {
-			data = append(data, later...)
+		s = open()
+		l = openLog(t, s, 1, cfg)
+		for range 20 {
+			appendTo(t, l, values(1, strings.Repeat("x", 3000)))
 		}
-		noError(t, vfs.WriteFileAtomic(fsys, name, data))
-		s = openStore(t, o)
-		err := must(s.OpenLog(testID(1), testTP(1), cfg)).Offline()
-		if isWhole := bytes.Equal(must(vfs.ReadFile(fsys, name, 1<<20)), data); kafkaproto.IsCorrupt(err) != hasBatch || isWhole != hasBatch {
-			t.Errorf("with a batch: %v; the file is whole: %v; offline: %v", hasBatch, isWhole, err)
+		disk = disk.Crash(vfs.PowerCrash)
+		_ = s.Close()
+
+		metadata := path.Join(l.dir, segment.MetadataFile)
+		noError(t, disk.Rename(metadata, "/away"))
+		closeStore(t, open())
+		noError(t, disk.Rename("/away", metadata))
+		s = open()
+		if err := must(s.OpenLog(testID(1), testTP(1), cfg)).Offline(); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
 		}
 		closeStore(t, s)
 	}

@@ -59,13 +59,15 @@ func (s *Store) setUnknownAside(l *Log) error {
 	if err != nil {
 		return err
 	}
-	err = s.fs.Rename(l.dir, strings.TrimSuffix(name, deleteSuffix)+lostSuffix)
+	kept := strings.TrimSuffix(name, deleteSuffix) + lostSuffix
+	err = s.fs.Rename(l.dir, kept)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("set %s aside: %w", l.tp, err)
 	}
+	s.warnKept(l.tp, kept)
 	return s.fs.SyncDir(s.o.Dir)
 }
 

@@ -262,7 +262,7 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	if err := keep.findings.write(s.fs, l.dir); err != nil { // for a repetition, which misses the segments that have moved
 		return err
 	}
-	if err := s.moveOutside(l.dir, &restDir{path: rest, findings: keep.findings}, keep); err != nil {
+	if err := s.moveOutside(l.dir, newRestDir(rest, keep), keep); err != nil {
 		return err
 	}
 	if _, err := s.fs.Stat(rest); err == nil { // a later recovery can weigh the rest only if it names its topic

@@ -21,7 +21,7 @@ const (
 type findings struct {
 	// Rejected is a batch with a corrupt leader epoch, which must not outrank the recovered log.
 	Rejected salvage.TermRange `json:"rejected,omitzero"`
-	// Breaks are the ends of all runs but the last. An offset gap that contains one is not from compaction.
+	// Breaks are offsets whose records are missing. An offset gap that contains one is not from compaction.
 	Breaks []kafkaproto.Offset `json:"breaks,omitempty"`
 }
 
@@ -62,6 +62,14 @@ type restDir struct {
 	path     string
 	findings findings
 	created  bool
+}
+
+func newRestDir(dir string, keep keptRun) *restDir {
+	r := &restDir{path: dir, findings: keep.findings}
+	if keep.from != keep.to { // The kept records leave a gap too.
+		r.findings.Breaks = append(slices.Clone(r.findings.Breaks), keep.to.offset-1)
+	}
+	return r
 }
 
 // create must precede each file of the directory.
