@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"path"
@@ -42,10 +43,14 @@ func readFindings(fsys vfs.FS, dir string) (f findings) {
 	return f
 }
 
+// write adds the findings to those of a directory. A repeated recovery no longer sees the segments that have moved.
 func (f findings) write(fsys vfs.FS, dir string) error {
 	if f.Rejected.Term == 0 && len(f.Breaks) == 0 {
 		return nil
 	}
+	earlier := readFindings(fsys, dir)
+	f.Rejected = cmp.Or(f.Rejected, earlier.Rejected)
+	f.Breaks = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.Breaks, earlier.Breaks))))
 	data, err := json.Marshal(f)
 	if err != nil {
 		return err
@@ -68,6 +73,9 @@ func newRestDir(dir string, keep keptRun) *restDir {
 	r := &restDir{path: dir, findings: keep.findings}
 	if keep.from != keep.to { // The kept records leave a gap too.
 		r.findings.Breaks = append(slices.Clone(r.findings.Breaks), keep.to.offset-1)
+	}
+	if keep.from.segment < keep.to.segment { // keepPrefix may move the whole of their last segment.
+		r.findings.Breaks = append(r.findings.Breaks, keep.to.segment-1)
 	}
 	return r
 }
