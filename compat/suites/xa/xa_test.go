@@ -52,6 +52,7 @@ type world struct {
 	phases  *twophase.Client
 	// struck counts the faults by way, step and victim.
 	struck map[string]int
+	runs   int
 }
 
 // options are how a broker is started.
@@ -95,12 +96,7 @@ func newWorld(t *testing.T, pg *postgres, service string, brokers ...*cluster.Br
 func prove(t *testing.T, pg *postgres, amount tier.Run, brokers ...*cluster.Broker) {
 	w := newWorld(t, pg, buildTransfer(t), brokers...)
 	for seed := range amount.Seeds() {
-		r := newRun(w, seed)
-		r.play()
-		r.check()
-		if t.Failed() {
-			t.Fatalf("in the run of seed %d: %v\n%s", seed, r.did, r.said)
-		}
+		newRun(w, seed).prove()
 	}
 	w.everywhere(amount)
 	total := 0
@@ -108,17 +104,27 @@ func prove(t *testing.T, pg *postgres, amount tier.Run, brokers ...*cluster.Brok
 		total += n
 	}
 	amount.Report(t, "%d transfers through %d faults at %d places, all on both sides, nothing left prepared",
-		transfers*amount.Amount, total, len(w.struck))
+		transfers*w.runs, total, len(w.struck))
 }
 
-// everywhere wants each fault between all steps, if there were runs enough.
+// everywhere wants each fault between all steps, if there were runs enough. A fault of a recovery that chance has left
+// out gets a run of its own.
 func (w *world) everywhere(amount tier.Run) {
 	if amount.Amount < uint64(2*len(faults)*len(ways[true])) {
 		return
 	}
+	unused := 2 * (amount.Seed + amount.Amount) // An even seed lets Postgres prepare.
 	for way, steps := range ways {
 		for _, step := range slices.Concat(steps, recovery) {
 			for _, fault := range faults {
+				if w.struck[place(way, step, fault)] == 0 && slices.Contains(recovery, step) {
+					if unused++; (unused%2 == 0) != way {
+						unused++
+					}
+					r := newRun(w, unused)
+					r.step, r.whom, r.recoveryStep, r.recoveryFault = "prepared", "service", step, fault
+					r.prove()
+				}
 				if w.struck[place(way, step, fault)] == 0 {
 					w.t.Errorf("no %s", place(way, step, fault))
 				}
@@ -143,6 +149,8 @@ type run struct {
 	hit        bool     // it has happened
 	did        []string // what happened
 	said       string   // by the services
+	// The next fault after that one, if it is planned.
+	recoveryStep, recoveryFault string
 }
 
 func newRun(w *world, seed uint64) *run {
@@ -174,6 +182,16 @@ func (r *run) begin(steps bool, more ...string) *life {
 	return begin(r.t, r.service, append(args, more...)...)
 }
 
+// prove plays the run and checks its result.
+func (r *run) prove() {
+	r.runs++
+	r.play()
+	r.check()
+	if r.t.Failed() {
+		r.t.Fatalf("in %s: %v\n%s", r.name, r.did, r.said)
+	}
+}
+
 // play runs the service until it has made all transfers.
 func (r *run) play() {
 	for lives := 1; ; lives++ {
@@ -187,6 +205,9 @@ func (r *run) play() {
 			switch {
 			case !r.hit && made == r.in && step == r.step:
 				fault, r.hit = r.whom, true
+			case r.hit && step == r.recoveryStep:
+				fault, r.recoveryStep = r.recoveryFault, ""
+			case r.recoveryStep != "": // Another fault could end the recovery first.
 			case r.hit && slices.Contains(recovery, step) && r.rng.IntN(5) < 3:
 				fault = r.rarest(step)
 			case r.hit && r.rng.IntN(8) == 0: // not before: the seed's own might not get its turn
