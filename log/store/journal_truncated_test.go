@@ -255,3 +255,25 @@ func TestLostJournalAdoptsNoCorruptEpoch(t *testing.T) {
 		closeStore(t, s)
 	}
 }
+
+func TestLostJournalTruncatesNoBatchAfterACorruptEpoch(t *testing.T) {
+	fsys := vfs.Memory()
+	o, cfg := testOptions(t, fsys, clock.NewManual(testStart)), Config{Strict: true}
+	s := openStore(t, o)
+	l := openLog(t, s, 1, cfg)
+	appendTo(t, l, values(1, "first"))
+	appendTo(t, l, values(1, "second"))
+	commitAll(t, l)
+	file := l.mu.active.Path()
+	closeStore(t, s)
+
+	data := must(vfs.ReadFile(fsys, file, 1<<20))
+	batch.Batch(data).SetLeaderEpoch(254)
+	noError(t, errors.Join(vfs.WriteFileAtomic(fsys, file, data), fsys.RemoveAll(path.Join("/data", journalDir))))
+	s = openStore(t, o)
+	err := must(s.OpenLog(testID(1), testTP(1), cfg)).Offline()
+	if isWhole := bytes.Equal(must(vfs.ReadFile(fsys, file, 1<<20)), data); !kafkaproto.IsCorrupt(err) || !isWhole {
+		t.Errorf("the file is whole: %v; offline: %v", isWhole, err)
+	}
+	closeStore(t, s)
+}

@@ -424,6 +424,10 @@ func (r *logRecovery) refuseLostCut(i int, rec segment.Recovered) error {
 	if _, err := r.segs[i].ReadAt(tail, rec.End); err != nil {
 		return err
 	}
+	if b, err := batch.First(tail); err == nil && b.BaseOffset() == r.segs[i].NextOffset() && b.VerifyCRC() == nil {
+		// The epoch of an earlier batch may be the corrupt one.
+		return fmt.Errorf("segment %d has a corrupt leader epoch at or before %d: %w", r.bases[i], rec.End, rec.Cause)
+	}
 	for n := 1; n+batch.HeaderSize <= len(tail); n++ {
 		if b, err := batch.First(tail[n:]); err == nil && b.BaseOffset() >= r.end &&
 			b.VerifyCRC() == nil {
