@@ -127,7 +127,7 @@ func (w *World) faults(b *Broker) {
 		b.crash(vfs.KillCrash)
 	case b.up && w.chance(m.Power):
 		b.crash(vfs.PowerCrash)
-	case b.up && b.crashIn == 0 && w.chance(m.MidWrite):
+	case b.up && b.crashIn == 0 && w.chance(m.MidWrite) && b.crashed == nil: // A disk crashes only once.
 		b.crashIn, b.crashHow = 1+w.rng.IntN(20), []vfs.CrashKind{vfs.KillCrash, vfs.PowerCrash}[w.rng.IntN(2)]
 		w.note("%d will crash in %d operations", b.node, b.crashIn)
 	case !b.up && w.chance(m.Restart):
