@@ -86,11 +86,15 @@ func (s *Store) deletedID(name string) (id kafkaproto.PartitionID, ok bool) {
 	return kafkaproto.PartitionID{Topic: topic, Partition: int32(n)}, err == nil
 }
 
-// lostDirectory is why a log without directory cannot be used; nil when nothing was in it.
+// lostDirectory is why a log without directory cannot be used; nil when nothing was ever in it.
 func lostDirectory(g *journal.GroupState) error {
 	start, end := g.LogStart(), max(g.Synced.Offset, g.Window.FirstOffset)
 	if end <= start && g.HardState.Term > 0 && len(g.Conf.State.Voters)+len(g.Conf.State.VotersOutgoing)+len(g.Conf.State.Learners) > 1 {
 		return kafkaproto.Corruptf("the replica has taken part in Raft term %d, and its directory is missing", g.HardState.Term)
+	}
+	if end <= start && start > 0 { // A new log would use its offsets again, and consumers would skip those records.
+		return kafkaproto.Corruptf("the log had reached offset %d, and its directory is missing, or its %s names another topic",
+			start, segment.MetadataFile)
 	}
 	if end <= start {
 		return nil

@@ -33,6 +33,7 @@ type keptRun struct {
 	logStart kafkaproto.Offset // below Start if the bucket has the records before the run
 	from, to filePosition      // of the bytes to keep; equal if there are none
 	findings findings
+	epoch    kafkaproto.LeaderEpoch // of the last batch to keep
 }
 
 // Salvage makes one run of records the committed content of a log. The other records of its directory move to one whose
@@ -77,6 +78,7 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 	note := func(b batch.Batch, at filePosition) {
 		if b.NextOffset() <= to.End {
 			keep.to = filePosition{at.segment, at.pos + int64(len(b)), b.NextOffset()}
+			keep.epoch = b.Header().LeaderEpoch
 		}
 	}
 	var c inspected
@@ -280,6 +282,13 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	}
 	if to.Epochs != "" {
 		if err := vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segment.EpochFile), []byte(to.Epochs)); err != nil {
+			return err
+		}
+	}
+	if keep.from != keep.to && keep.to.offset < keep.End { // Compaction has emptied the last offsets (S10).
+		filler := batch.Filler(keep.End-1, 0)
+		filler.SetLeaderEpoch(keep.epoch)
+		if err := vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End-1)+".log"), filler); err != nil {
 			return err
 		}
 	}

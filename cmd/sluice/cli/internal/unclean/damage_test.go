@@ -282,6 +282,9 @@ func (w *world) served(s Step) map[kafkaproto.Offset]batch.Batch {
 			r.Release()
 			w.must(err)
 			w.must(b.VerifyCRC())
+			if b.Count() == 0 || b.BaseOffset() > at {
+				w.Fatalf("the log has no record at offset %d", at)
+			}
 			batches[b.BaseOffset()], at = b, b.NextOffset()
 		}
 	})
