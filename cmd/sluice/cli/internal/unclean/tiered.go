@@ -62,6 +62,28 @@ func (u Uploaded) terms() (terms []salvage.TermRange) {
 	return terms
 }
 
+// withoutDeletedTerms drops the bucket's terms below the log start of a copy that agrees with it from there on. Records that
+// were deleted before their upload count as the previous term in a manifest, and the copy may still have their batches.
+func withoutDeletedTerms(history []salvage.TermRange, copies []*candidate) []salvage.TermRange {
+	for _, c := range copies {
+		var later []salvage.TermRange
+		agrees := false
+		for _, h := range history {
+			if h.End > c.KnownStart {
+				h.Start = max(h.Start, c.KnownStart)
+				later = append(later, h)
+				agrees = agrees || slices.ContainsFunc(c.Terms, func(t salvage.TermRange) bool {
+					return t.Term == h.Term && t.Within(h.Start, h.End).Len() > 0
+				})
+			}
+		}
+		if agrees && len(c.refuted) == 0 && divergence(c.Terms, later) == noLimit {
+			history = later
+		}
+	}
+	return history
+}
+
 // weigh returns the copies of a partition, ranked below the bucket, and what that holds.
 func (p *Plan) weigh(a assignment) ([]*candidate, Uploaded) {
 	copies := p.candidates(a)
@@ -71,7 +93,7 @@ func (p *Plan) weigh(a assignment) ([]*candidate, Uploaded) {
 		for _, c := range copies {
 			c.refuted = slices.DeleteFunc(slices.Clone(c.Samples), func(s salvage.Sample) bool { return !slices.Contains(up.Refuted, s) })
 		}
-		rank(copies, history...)
+		rank(copies, withoutDeletedTerms(history, copies)...)
 		for _, c := range copies {
 			c.contradicts = c.valid < up.Pointer.End
 		}

@@ -162,3 +162,31 @@ func TestObjectsWithoutManifestNeedConsent(t *testing.T) {
 		}
 	}
 }
+
+// TestRecordsDeletedBeforeTheirUpload has a manifest in which term 2 begins at 20, the log start at the time of the upload.
+func TestRecordsDeletedBeforeTheirUpload(t *testing.T) {
+	m := &bucket.Manifest{Name: bucket.Name{Term: 2, Counter: 2}, State: bucket.Tiered, LogStart: 4, End: 23,
+		Epochs: []bucket.Epoch{{Epoch: 1, Start: 4}, {Epoch: 2, Start: 20}}}
+	up := Uploaded{Manifest: m, Pointer: bucket.Pointer{State: m.State, Manifest: m.Name, Start: 4, End: 23}}
+	for name, c := range map[string]struct {
+		term  uint64
+		start kafkaproto.Offset
+		kept  salvage.Range
+	}{
+		"the uploader's log":           {2, 20, salvage.Range{Start: 20, End: 63}},
+		"a later log start":            {2, 22, salvage.Range{Start: 22, End: 63}},
+		"another history":              {3, 20, salvage.Range{Start: 4, End: 23}},
+		"a term that was used earlier": {2, 10, salvage.Range{Start: 10, End: 23}},
+	} {
+		run := salvage.Range{Start: 10, End: 63}
+		s := surveyOf(1, salvage.Copy{Directory: "t-0", Start: c.start, End: 63, KnownStart: c.start, KnownEnd: 63, Term: c.term, LastTerm: c.term,
+			Runs: []salvage.Range{run}, Terms: []salvage.TermRange{{Range: run, Term: c.term}}})
+		p, err := NewPlan([]*Survey{s}, Facts{Lost: []kafkaproto.NodeID{2, 3}, Bucket: map[kafkaproto.PartitionID]Uploaded{testID: up}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := (salvage.Range{Start: p.Steps[0].Start, End: p.Steps[0].End}); got != c.kept {
+			t.Errorf("%s: the plan keeps %v, want %v", name, got, c.kept)
+		}
+	}
+}
