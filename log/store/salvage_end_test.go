@@ -33,7 +33,7 @@ func TestReadersReachTheEndOfASalvagedLog(t *testing.T) {
 			at = r.Next
 		}
 		wantValues(t, readAll(t, l, 0), 0, []string{"first"})
-		if c := must(s.Inspect(testID(1), nil)); c.Problem != "" || c.End != end || len(c.Runs) != 1 {
+		if c := must(s.Inspect(testID(1), nil)); c.Problem != "" || c.End != end || len(c.Runs) != 1 || c.Terms[0].End != 1 {
 			t.Errorf("the log up to %d is %+v", end, c)
 		}
 		closeStore(t, s)
