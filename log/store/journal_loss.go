@@ -103,7 +103,7 @@ func (r *logRecovery) checkLastEpoch(i int) error {
 	if !r.o.lost {
 		return nil
 	}
-	if pos, isCorrupt := segment.CorruptLastEpoch(r.l.store.fs, r.l.dir, r.bases[i]); isCorrupt {
+	if pos, isCorrupt := corruptLastEpoch(r.l.store.fs, r.l.dir, r.bases[i]); isCorrupt {
 		return kafkaproto.Corruptf("%s: the batch at position %d has a corrupt leader epoch", path.Join(r.l.dir, segmentName(r.bases[i])+".log"), pos)
 	}
 	return nil

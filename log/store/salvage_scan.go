@@ -213,7 +213,7 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 func (c *copyScan) confirmsEpoch(i int, h batch.Header, pos int64) (confirmed bool) {
 	term := salvage.TermRange{Range: salvage.Range{Start: h.BaseOffset, End: h.NextOffset()}, Term: termOf(h)}
 	if c.must.lost {
-		at, isCorrupt := segment.CorruptLastEpoch(c.must.fs, c.must.dir, c.bases[i])
+		at, isCorrupt := corruptLastEpoch(c.must.fs, c.must.dir, c.bases[i])
 		confirmed = term != c.earlier.Rejected && (!isCorrupt || at != pos)
 	} else {
 		epochs, _ := segment.ReadEpochs(c.must.fs, c.must.dir) // an unreadable file confirms nothing
