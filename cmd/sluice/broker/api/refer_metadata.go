@@ -165,9 +165,16 @@ func topicFacts(
 			At:        referral.Position{Topic: index, Partition: i},
 			Named:     kafkaproto.NodeID(p.Leader),
 			Held:      held[known.id],
+			Overtaken: leaderless && list.brokers.b.hasRecordAfter(known.id, known.last.Term),
 		})
 	}
 	return facts
+}
+
+// hasRecordAfter reports whether this broker's replica has a committed record of a later leader epoch.
+func (b *Broker) hasRecordAfter(id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch) bool {
+	p := b.Engine.ByID(id)
+	return p != nil && p.Offline() == nil && p.Log().EpochOf(p.HighWatermark()-1) > epoch
 }
 
 // storedAs returns the partition that holds the records of a topic's or a view's partition.

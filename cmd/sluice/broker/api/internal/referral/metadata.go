@@ -45,6 +45,8 @@ type Entry struct {
 	Named    kafkaproto.NodeID // the leader in the response, or NoNode
 	Electing bool              // It has no leader, and may get one soon.
 	Held     bool              // The request has waited for it.
+	// Overtaken means that the local replica has a committed record of a leader after Last, which was never announced (N2).
+	Overtaken bool
 }
 
 // Position is the index of a topic in the response, and that of a partition in the topic.
@@ -128,7 +130,7 @@ func (e Entry) unsettled() bool {
 // leftMeanwhile reports whether a leader began to hand over while the request waited for other partitions. A stopping
 // broker does that all the time, so the request must not wait again.
 func (m Metadata) leftMeanwhile(e Entry) bool {
-	return m.Waited > 0 && !e.Held && e.unsettled() && e.lastResponds()
+	return m.Waited > 0 && !e.Held && e.unsettled() && e.lastResponds() && !e.Overtaken
 }
 
 // substitute returns what replaces the error of an entry once the request waits no longer, or false.

@@ -128,6 +128,7 @@ func TestMetadataDuringAnElection(t *testing.T) {
 		{"hands over", entry(resigned), 0, "wait", "wait"},
 		{"still hands over", entry(resigned, held), soon, "wait", "wait"},
 		{"hands over during the wait", entry(resigned), soon, "3@5", "3@5"},
+		{"its successor was not announced", entry(resigned, func(e *Entry) { e.Overtaken = true }), soon, "wait", "wait"},
 		{"elected since the entry was written", entry(justElected), 0, "wait", "wait"},
 		{"new or restarted", entry(noEpoch, held), soon, "wait", "wait"},
 		{"new or restarted, for too long", entry(noEpoch, held), time.Second, "respond", "3@-1"},
