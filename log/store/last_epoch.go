@@ -32,7 +32,8 @@ func corruptLastEpoch(fsys vfs.FS, dir string, base kafkaproto.Offset) (pos int6
 	}
 	for at := epochFrom; at < epochTo; at++ {
 		for range 256 { // The last round restores the byte.
-			if head[at]++; index.CRC(0, head) == sum.LastHeader {
+			head[at]++
+			if index.CRC(0, head) == sum.LastHeader {
 				return pos, true
 			}
 		}

@@ -118,7 +118,8 @@ func (w *world) everywhere(amount tier.Run) {
 		for _, step := range slices.Concat(steps, recovery) {
 			for _, fault := range faults {
 				if w.struck[place(way, step, fault)] == 0 && slices.Contains(recovery, step) {
-					if unused++; (unused%2 == 0) != way {
+					unused++
+					if (unused%2 == 0) != way {
 						unused++
 					}
 					r := newRun(w, unused)
