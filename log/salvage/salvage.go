@@ -101,6 +101,8 @@ type Target struct {
 	Term uint64
 	// End is the next offset. If no run of the copy reaches it, the log continues empty.
 	End kafkaproto.Offset
+	// LastEpoch is the lowest leader epoch that the offset before End can have. Compaction may have left no batch that tells.
+	LastEpoch kafkaproto.LeaderEpoch
 	// Source is the Copy.Directory to continue from, and Start is the lowest offset to keep of it. Without Source, the
 	// partition continues from its own directory and keeps its log start.
 	Source string

@@ -287,7 +287,7 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	}
 	if keep.from != keep.to && keep.to.offset < keep.End { // Compaction has emptied the last offsets (S10).
 		filler := batch.Filler(keep.End-1, 0)
-		filler.SetLeaderEpoch(keep.epoch)
+		filler.SetLeaderEpoch(max(keep.epoch, to.LastEpoch))
 		if err := vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End-1)+".log"), filler); err != nil {
 			return err
 		}
@@ -333,6 +333,7 @@ func (s *Store) moveOutside(dir string, rest *restDir, keep keptRun) error {
 			end = keep.to.pos
 		}
 		switch {
+		case base == keep.End && st.Size() == 0: // After a gap of compaction, only it shows a repetition where the run ends.
 		case !inside && st.Size() == 0:
 			err = s.o.Gate.Pass(name, gate.Empty(st.Size()), func() error { return s.fs.Remove(name) })
 		case !inside:

@@ -2,6 +2,8 @@ package store
 
 import (
 	"path"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -33,10 +35,37 @@ func TestReadersReachTheEndOfASalvagedLog(t *testing.T) {
 			at = r.Next
 		}
 		wantValues(t, readAll(t, l, 0), 0, []string{"first"})
-		if c := must(s.Inspect(testID(1), nil)); c.Problem != "" || c.End != end || len(c.Runs) != 1 || c.Terms[0].End != 1 {
+		if c := must(s.Inspect(testID(1), nil)); c.Problem != "" || c.End != end || len(c.Runs) != 1 {
 			t.Errorf("the log up to %d is %+v", end, c)
 		}
 		closeStore(t, s)
+	}
+}
+
+// TestInterruptedSalvageKeepsTheEnd stops a recovery when it writes the first batch after a gap of compaction.
+func TestInterruptedSalvageKeepsTheEnd(t *testing.T) {
+	const source = "topic1-0.0123456789abcdef0123456789abcdef-lost"
+	disk, dir := vfs.Memory(), path.Join("/data", source)
+	fsys := vfs.Inject(disk)
+	s := openStore(t, salvageOptions(t, fsys))
+	noError(t, fsys.MkdirAll(dir, 0o755))
+	noError(t, vfs.WriteFileAtomic(fsys, path.Join(dir, segmentName(0)+".log"), values(1, "first")))
+	noError(t, vfs.WriteFileAtomic(fsys, path.Join(dir, segmentName(6)+".log"), nil))
+	fsys.Hook(func(_ vfs.Op, name string) error {
+		if strings.Contains(name, ".log.") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	if err := s.Salvage(salvage.Target{ID: testID(1), TP: testTP(1), Term: 50, Source: source, End: 6}); err == nil {
+		t.Fatal("the recovery passed on a full disk")
+	}
+	closeStore(t, s)
+
+	s = openStore(t, salvageOptions(t, disk))
+	defer closeStore(t, s)
+	if c := must(s.Inspect(testID(1), nil)); c.End != 6 {
+		t.Errorf("a second run finds the runs %v (%s)", c.Runs, c.Problem)
 	}
 }
 

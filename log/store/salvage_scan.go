@@ -249,9 +249,7 @@ func (c *copyScan) accept(b batch.Batch, at filePosition) {
 		c.terms = append(c.terms, salvage.TermRange{Range: salvage.Range{Start: b.BaseOffset()}, Term: term})
 	}
 	term := &c.terms[len(c.terms)-1]
-	if b.Count() > 0 || term.Start == b.BaseOffset() { // A filler has only a guess of its epoch.
-		term.End = b.NextOffset()
-	}
+	term.End = b.NextOffset()
 	if n := len(c.samples); !b.IsControl() && (n == 0 || c.samples[n-1].Offset < term.Start) {
 		c.samples = append(c.samples, salvage.Sample{Offset: b.BaseOffset(), CRC: b.CRC()})
 	}
