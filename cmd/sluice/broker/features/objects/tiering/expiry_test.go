@@ -64,6 +64,12 @@ func withRule(t *testing.T, tune, test func(*rig)) {
 	})
 }
 
+func (r *rig) firstUploader() *partition {
+	r.service.mu.Lock()
+	defer r.service.mu.Unlock()
+	return r.service.all[0]
+}
+
 func (r *rig) wantExpiring(want bool, when string) {
 	r.t.Helper()
 	if s := r.status(); s.Expiry.Announced() != want || s.Pointer.End == 0 {
@@ -104,7 +110,7 @@ func TestExpiryOfAnIdlePartition(t *testing.T) {
 		time.Sleep(2 * interval)
 		r.wantExpiring(false, "without the rule")
 
-		p := r.service.byID[r.partition().ID()]
+		p := r.firstUploader()
 		if next := p.watchedObject().due - r.service.o.Clock.Steady(); next < expiryReadEvery-2*interval || next > expiryReadEvery {
 			t.Errorf("the next look for a new rule is in %v", next)
 		}
@@ -140,7 +146,7 @@ func (r *rig) countExpiring() (n int) {
 
 func TestObjectThatARuleHasDeletedIsBadAndNotExpiring(t *testing.T) {
 	withRule(t, func(r *rig) { r.partitions = 4 }, func(r *rig) {
-		first := r.service.all[0]
+		first := r.firstUploader()
 		key := first.key().DataKey(first.watchedObject().object.Name)
 		r.bucket.SetObject(key, nil)
 		r.rules.days.Store(0)
