@@ -27,9 +27,9 @@ func (r *logRecovery) commitIndex(after *journal.GroupState) uint64 {
 	return clampCommit(after, provenCommit(after), r.index)
 }
 
-// setCommitted sets the high watermark behind the entry at index.
+// setCommitted sets the high watermark behind the entry at index. Without its journal, the whole log is a snapshot (see renew).
 func (r *logRecovery) setCommitted(after *journal.GroupState, index uint64) error {
-	if !replicated(after.Conf.State) {
+	if r.o.lost || !replicated(after.Conf.State) {
 		r.l.hw.Store(int64(r.end))
 		return nil
 	}
