@@ -45,7 +45,7 @@ func (c *cell) awaitRebuild(changed map[partition]storedBatch) {
 		})
 		for p, b := range changed {
 			// A client cannot report a wrong CRC, and fetches the batch again.
-			_, _ = c.read(consumer.Broker(int(c.victimID())), topics[p.topic].ID, p, b.base, 0)
+			_, _ = c.read(consumer.Broker(int(c.victimID())), topics[p.topic].ID, p, max(b.base, starts[p]), 0)
 		}
 		if len(changed) > 0 {
 			return fmt.Errorf("it still has the changed bytes of %v", slices.Collect(maps.Keys(changed)))

@@ -142,12 +142,22 @@ func (r *recording) finishBeforeBackup() {
 	time.Sleep(time.Second) // for the retention check
 
 	r.step(func() {
+		before := len(r.history.Changes())
 		r.history.FailUnder("topics")
 		r.auditReplicas()
 		time.Sleep(3 * time.Second)
+		r.insist("the first backup of the queues", within(func() error { return r.hasBackupSince(before) }))
 	})
 	r.checkpoints[0].backedUp = len(r.jobs.jobs)
 	r.history.FailUnder()
+}
+
+func (r *recording) hasBackupSince(change int) error {
+	isBackup := func(c bubble.Change) bool { return path.Dir(c.Key) == backupsFolder && !c.Deleted }
+	if !slices.ContainsFunc(r.history.Changes()[change:], isBackup) {
+		return errors.New("the bucket has no new backup")
+	}
+	return nil
 }
 
 func (r *recording) step(work func()) {
