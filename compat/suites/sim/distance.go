@@ -32,3 +32,6 @@ func (w *World) distance(p transport.Packet) time.Duration {
 	}
 	return layout.between / 2
 }
+
+// longestRoundTrip is 0 unless the world is distant.
+func (w *World) longestRoundTrip() time.Duration { return 2 * w.distance(transport.Packet{From: 1}) }

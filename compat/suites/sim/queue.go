@@ -117,7 +117,9 @@ func position(off kafkaproto.Offset) queuecheck.Position {
 // drain runs the consumers of a healed world until acked retention has emptied the topic, and checks the history.
 func (q *queue) drain() {
 	w := q.w
-	for deadline := w.clock.Now().Add(healTime); q.logStart < w.check.high[q.source.id]; {
+	// The records of a key are delivered one after the other, so the backlog can cost a round trip for each record.
+	travel := time.Duration(w.check.high[q.source.id]-q.logStart) * w.longestRoundTrip()
+	for deadline := w.clock.Now().Add(healTime + travel); q.logStart < w.check.high[q.source.id]; {
 		if w.clock.Now().After(deadline) {
 			w.fail("queue", "the topic is not drained\n%s", w.state())
 		}
