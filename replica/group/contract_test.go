@@ -167,3 +167,30 @@ func TestSnapshotFromLaterTermIsRejected(t *testing.T) {
 	w.heal()
 	w.check()
 }
+
+// The leader takes a shipped snapshot for installed, and sends another only once the follower responds again.
+func TestRejectedSnapshotStillReplacesBlockedEntries(t *testing.T) {
+	for _, isShipped := range []bool{false, true} {
+		w := newWorld(t, 1, 3)
+		t.Cleanup(w.close)
+		leader, full := w.member(1), w.member(3)
+		w.elect(leader)
+		full.full.Add(vfs.Rule{Op: vfs.OpWrite, Glob: "*.log", Times: -1, Err: syscall.ENOSPC})
+		w.propose(leader)
+		w.settle()
+
+		if isShipped {
+			full.full.Clear()
+			saved := full.group.confAt
+			full.group.confAt = notSaved - 1 // a write that is not durable yet prevents the drop
+			if full.group.StepSnapshot(w.snapshotFor(leader, full)) == nil {
+				t.Fatal("a snapshot passed the blocked entries")
+			}
+			full.group.confAt = saved
+		}
+		full.group.Tick()
+		if isDropped := full.group.Blocked() == nil; isDropped != isShipped {
+			t.Errorf("shipped: %t; the blocked entries are dropped: %t", isShipped, isDropped)
+		}
+	}
+}

@@ -168,7 +168,7 @@ func (g *Group) storageAppend(m *pb.Message) {
 			return
 		}
 		g.blockEr = err
-		g.full.blockedIn = g.status().Term
+		g.full.blockedIn, g.full.superseded = g.status().Term, false
 		g.notePartialWrite()
 	} else {
 		_ = g.saveTerm(m) // the journal has reserved space; RetryBlocked repeats this if it fails

@@ -25,8 +25,9 @@ type fullDisk struct {
 	lacksSpace                    func() bool
 	electionTicks, heartbeatTicks int
 
-	blockedIn uint64 // the term in which the first blocked write failed
-	abstain   int    // ticks left without pre-votes
+	blockedIn  uint64 // the term in which the first blocked write failed
+	superseded bool   // a snapshot was rejected for the blocked entries, and its leader sends no other while they hold the responses
+	abstain    int    // ticks left without pre-votes
 }
 
 // makeRoom deletes what the leader's log no longer has (P7).
@@ -60,7 +61,7 @@ func (g *Group) dropUnwritten(replaced bool) {
 	if len(g.blocked) == 0 {
 		return
 	}
-	if st := g.status(); replaced || st.Lead == raft.None || st.Term > g.full.blockedIn {
+	if st := g.status(); replaced || g.full.superseded || st.Lead == raft.None || st.Term > g.full.blockedIn {
 		g.restart()
 	}
 }

@@ -329,7 +329,8 @@ func (g *Group) learnCommit(m *raftdata.Message) {
 // StepSnapshot takes a snapshot whose files are staged. raft may have no use for it: the files are
 // discarded by the next Flush then.
 func (g *Group) StepSnapshot(m raftdata.Message, staged *store.Staging) error {
-	g.dropUnwritten(true) // On a full disk, the snapshot may be what frees space.
+	g.full.superseded = true // On a full disk, the snapshot may be what frees space.
+	g.dropUnwritten(false)
 	if g.staged != nil || len(g.blocked) > 0 || g.Excluded() != 0 {
 		return errors.Join(fmt.Errorf("snapshot for %s: another one is being installed", g.log.TP()), staged.Discard())
 	}
