@@ -97,7 +97,7 @@ func (r *logRecovery) record(after *journal.GroupState) {
 // renew begins a new raft log behind records whose journal is lost: they become its snapshot.
 func (r *logRecovery) renew(start kafkaproto.Offset, remote bucket.Pointer) error {
 	l := r.l
-	epochs, batches, err := scanEpochs(r.segs, start, math.MaxInt64)
+	epochs, batches, err := r.scanEpochs(start, math.MaxInt64)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (r *logRecovery) oldEpochs(start, bound kafkaproto.Offset, term uint64) ([]
 		epochs, err = segment.ParseEpochs(b)
 	}
 	if err != nil || r.o.lost || len(epochs) == 0 {
-		scanned, _, err := scanEpochs(r.segs, start, bound)
+		scanned, _, err := r.scanEpochs(start, bound)
 		if base := r.segs[0].BaseOffset(); start < base {
 			if len(epochs) == 0 {
 				epochs, _ = segment.ReadEpochs(r.l.store.fs, r.l.dir) // the last copy on this disk, if it is readable
@@ -219,7 +219,7 @@ func (r *logRecovery) oldEpochs(start, bound kafkaproto.Offset, term uint64) ([]
 		return scanned, err
 	}
 	if epochs[0].Start > start { // it was written when the log start was higher, which is not known to be committed
-		before, _, err := scanEpochs(r.segs, start, min(epochs[0].Start, bound))
+		before, _, err := r.scanEpochs(start, min(epochs[0].Start, bound))
 		if err != nil {
 			return nil, err
 		}
@@ -239,16 +239,18 @@ func (r *logRecovery) oldEpochs(start, bound kafkaproto.Offset, term uint64) ([]
 }
 
 // scanEpochs finds the leader epochs of the batches in [start, bound), and counts the batches.
-func scanEpochs(segs []*segment.Segment, start, bound kafkaproto.Offset) ([]segment.EpochStart,
-	int, error) {
+func (r *logRecovery) scanEpochs(start, bound kafkaproto.Offset) ([]segment.EpochStart, int, error) {
 	var out []segment.EpochStart
 	batches := 0
-	for _, seg := range segs {
+	for _, seg := range r.segs {
 		if seg.BaseOffset() >= bound {
 			break
 		}
 		_, err := seg.ScanHeaders(0, func(h batch.Header, _ int64) error {
 			batches++
+			if n := len(out); r.o.lost && n > 0 && h.LeaderEpoch < out[n-1].Epoch { // A new journal would adopt the corrupt one.
+				return kafkaproto.Corruptf("%s: the batch at offset %d has leader epoch %d after %d", seg.Path(), h.BaseOffset, h.LeaderEpoch, out[n-1].Epoch)
+			}
 			if n := len(out); h.LastOffset() >= start && h.BaseOffset < bound && (n == 0 ||
 				out[n-1].Epoch < h.LeaderEpoch) {
 				out = append(out, segment.EpochStart{Epoch: h.LeaderEpoch, Start: max(h.BaseOffset,

@@ -349,6 +349,7 @@ func TestRareDamage(t *testing.T) {
 		"a gap is set aside without its indexes, and the power fails":   {1799514803},
 		"the last epoch is corrupt, and the journal is lost":            {1799517053},
 		"only one good batch follows such an epoch":                     {1799518566},
+		"a sealed segment has a corrupt epoch, and the journal is lost": {1799533390},
 	} {
 		for _, seed := range seeds {
 			t.Run(name, func(t *testing.T) { recoverDamagedCopies(t, seed) })
