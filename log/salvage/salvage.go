@@ -53,6 +53,9 @@ type Copy struct {
 	Topic     string `json:"topic,omitempty"`
 	// Interrupted means that a recovery had begun to continue from this directory.
 	Interrupted bool `json:"interrupted,omitempty"`
+	// HasCuts means that log recovery has saved truncated bytes here. It cannot tell a torn tail from corruption above a
+	// recovery point that a truncated journal has lowered.
+	HasCuts bool `json:"has_cuts,omitempty"`
 	// Runs are the ranges that can be read without a gap, in order. They include deleted records that are still on disk.
 	Runs []Range `json:"runs,omitempty"`
 	// Terms come from the readable batches, and JournalTerms from the journal. Both are in order.

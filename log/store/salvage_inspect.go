@@ -148,6 +148,7 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 	}
 	mark, _ := vfs.ReadFile(s.fs, path.Join(scan.must.dir, damagedFile), 4<<10) // most directories have none
 	c.Interrupted = string(mark) == interruptedReason
+	c.HasCuts = slices.ContainsFunc(files.Other, func(name string) bool { return path.Ext(name) == ".cut" })
 	if marker, _ := findRemoteMarker(files.Other); c.Remote.State == bucket.Off && (scan.must.lost || c.Interrupted) {
 		c.Remote = marker.record().Pointer
 	}

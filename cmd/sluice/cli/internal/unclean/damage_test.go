@@ -42,6 +42,9 @@ type version struct {
 // world is a partition's past, and the damaged disks of its brokers.
 type world struct {
 	*testing.T
+	// hasTruncatedJournal means that a recovery point may be too low. Corruption above it looks like a power loss.
+	hasTruncatedJournal bool
+
 	rand      *rand.Rand
 	versions  []version
 	committed []batch.Batch
@@ -175,6 +178,7 @@ func (w *world) damage(f files) {
 		f[name][at] ^= 0xff
 	case 3:
 		f[name] = f[name][:w.rand.IntN(len(f[name]))]
+		w.hasTruncatedJournal = w.hasTruncatedJournal || prefix == "journal/"
 	case 4:
 		delete(f, name)
 	case 5:
@@ -254,10 +258,10 @@ func (w *world) recover(operations int) Step {
 	return p.Steps[0]
 }
 
-// holds reports whether a segment in one of the selected directories has a batch.
-func holds(f files, b batch.Batch, selected func(dir string) bool) bool {
+// holds reports whether a file with a suffix in one of the selected directories has a batch.
+func holds(f files, suffix string, b batch.Batch, selected func(dir string) bool) bool {
 	for name, data := range f {
-		if strings.HasSuffix(name, ".log") && selected(path.Dir(name)) && bytes.Contains(data, b) {
+		if strings.HasSuffix(name, suffix) && selected(path.Dir(name)) && bytes.Contains(data, b) {
 			return true
 		}
 	}
@@ -311,7 +315,8 @@ func (w *world) check(s Step, readable []batch.Batch) {
 		}
 		kept := false
 		for _, disk := range w.disks {
-			kept = kept || holds(w.read(disk, ""), b, func(dir string) bool { return strings.HasSuffix(dir, lostSuffix) })
+			f, isAside := w.read(disk, ""), func(dir string) bool { return strings.HasSuffix(dir, lostSuffix) }
+			kept = kept || holds(f, ".log", b, isAside) || w.hasTruncatedJournal && holds(f, ".cut", b, isAside)
 		}
 		if !kept {
 			w.Errorf("offset %d was readable, and is neither served nor set aside", last)
@@ -350,6 +355,7 @@ func TestRareDamage(t *testing.T) {
 		"the last epoch is corrupt, and the journal is lost":            {1799517053},
 		"only one good batch follows such an epoch":                     {1799518566},
 		"a sealed segment has a corrupt epoch, and the journal is lost": {1799533390},
+		"corruption looks like a torn tail to a truncated journal":      {1799532852, 1799533073},
 	} {
 		for _, seed := range seeds {
 			t.Run(name, func(t *testing.T) { recoverDamagedCopies(t, seed) })
@@ -372,7 +378,7 @@ func recoverDamagedCopies(t *testing.T, seed uint64) {
 			w.undamaged = append(w.undamaged, v)
 		}
 		for _, b := range w.committed {
-			if holds(f, b, func(string) bool { return true }) {
+			if holds(f, ".log", b, func(string) bool { return true }) {
 				readable = append(readable, b)
 			}
 		}

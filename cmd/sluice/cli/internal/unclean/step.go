@@ -251,7 +251,7 @@ func (p *Plan) setAside(s *Step, copies []*candidate, chosen *candidate) {
 		}
 		// Such a directory would keep the next replica from opening.
 		inTheWay := c.Directory != "" && (c.inUse && c.Directory != s.Partition || !c.inUse && c.Directory == s.Partition)
-		listed := inTheWay
+		listed := inTheWay || c.HasCuts && len(s.Lost) > 0 // the truncated bytes may have lost records
 		switch {
 		case c == chosen:
 			out.Directory = lostName(s, c, len(copies))
