@@ -8,7 +8,7 @@ var leadershipMutants = []mutant{
 	withoutReason("election"),
 	withoutReason("failed_link"),
 	withoutReason("shutdown"),
-	withoutReason("starved").foundBy(detector{pkg: simulator, test: "TestFullDisks", seed: 75}),
+	withoutReason("starved").foundBy(detector{pkg: simulator, test: "TestFullDisks", seed: 112}),
 	withoutReason("write_blocked"),
 	withoutReason("refuses_clients"),
 	withoutReason("disk_full"),

@@ -307,7 +307,7 @@ var mutants = append([]mutant{
 	{"full disks: a replica is discarded before its records are uploaded", "replica/engine/shortage.go", " || start < end {", " {",
 		detector{simulator, "TestFullDisks", 3}},
 	{"full disks: a leader keeps records that cannot commit", "replica/engine/shortage.go", "r.shortage.ticks >= starvedTicks+", "r.shortage.ticks < -1-",
-		detector{simulator, "TestFullDisks", 75}},
+		detector{simulator, "TestFullDisks", 112}},
 	{"a broker behind a failed link counts as down", "replica/member/member.go", "return m.mu.machine.Alive(n)",
 		"return m.mu.machine.Up(n)", outages(4)},
 	{"an outdated follower responds as if nothing were new", "cmd/sluice/broker/api/refer_fetch.go", "standing == outdated",
