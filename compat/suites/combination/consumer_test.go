@@ -294,10 +294,10 @@ func (c *consumer) seek(to func(position) int64) {
 }
 
 // seekGroup moves the stopped group with sluice group seek, which needs the leader of every partition.
-func (c *consumer) seekGroup(to string) {
+func (c *consumer) seekGroup(by int) {
 	if len(c.online) == len(c.assigned) {
 		c.step("group seek", func(context.Context) error {
-			return c.site.Try(fmt.Sprintf("group seek %s --topic %s --to=%s --timeout=5s", c.group, c.topic, to)).Err()
+			return c.site.Try(fmt.Sprintf("group seek %s --topic %s --by=%d --timeout=5s", c.group, c.topic, by)).Err()
 		})
 		clear(c.commits)
 	}

@@ -57,7 +57,7 @@ var users = []user{
 	{name: "replays", work: (*cell).delayAndReplay, read: func(c *consumer) {
 		c.finish()
 		c.stop()
-		c.seekGroup("-3")
+		c.seekGroup(-3)
 		c.start()
 		c.finish()
 	}},
