@@ -71,3 +71,13 @@ func (m *Manifest) Pointer(crc uint32) Pointer {
 	}
 	return p
 }
+
+// EpochBefore returns the leader epoch of the last uploaded offset below end, or 0.
+func (m *Manifest) EpochBefore(end kafkaproto.Offset) (epoch kafkaproto.LeaderEpoch) {
+	for _, e := range m.Epochs {
+		if e.Start < end {
+			epoch = e.Epoch
+		}
+	}
+	return epoch
+}

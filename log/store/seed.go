@@ -147,7 +147,7 @@ func (w *seedWriter) download(seed *Seed) error {
 		return nil
 	}
 	filler := batch.Filler(from.End-1, 0) // compaction has emptied the last offsets (S10)
-	filler.SetLeaderEpoch(w.epoch)
+	filler.SetLeaderEpoch(max(w.epoch, from.EpochBefore(from.End)))
 	return w.add(filler)
 }
 

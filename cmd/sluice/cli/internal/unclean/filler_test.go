@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
@@ -44,19 +45,22 @@ func TestReplacedFillerIsSetAside(t *testing.T) {
 	}
 }
 
+func (w *world) batchBeforeGap() batch.Batch {
+	builder := batch.NewBuilder(batch.BuilderOptions{LeaderEpoch: 1})
+	builder.Add(batch.Record{Key: []byte("k"), Value: []byte("v")})
+	b, err := builder.Build()
+	w.must(err)
+	return b
+}
+
 // diskWithGap has a set-aside copy with a record of epoch 1 at offset 0, and a gap of compaction up to 6.
 func (w *world) diskWithGap() *vfs.PowerFS {
 	const dir = "t-0.0123456789abcdef0123456789abcdef-damaged"
-	builder := batch.NewBuilder(batch.BuilderOptions{LeaderEpoch: 1})
-	builder.Add(batch.Record{Key: []byte("k"), Value: []byte("v")})
-	first, err := builder.Build()
-	w.must(err)
-
 	disk := w.disk(nil)
 	w.withLog(disk, func(*store.Log) {})
 	f := w.read(disk, "")
 	f.remove("t-0/")
-	f[fmt.Sprintf("%s/%020d.log", dir, 0)], f[fmt.Sprintf("%s/%020d.log", dir, 6)] = first, nil
+	f[fmt.Sprintf("%s/%020d.log", dir, 0)], f[fmt.Sprintf("%s/%020d.log", dir, 6)] = w.batchBeforeGap(), nil
 	disk = w.disk(f)
 	w.must(segment.WriteMetadata(disk, dataDir+"/"+dir, testID.Topic))
 	w.must(disk.SyncFS(dataDir))
@@ -93,5 +97,33 @@ func TestFillerAgreesWithTheBucket(t *testing.T) {
 		if s := p.Steps[0]; s.End != end {
 			t.Errorf("first segment expired: %v; the log ends at %d, but the step is %+v", expired, end, s)
 		}
+	}
+}
+
+// TestRestoredFillerAgreesWithTheBucket restores such a log from its backup. A recovery must keep the records that are not uploaded yet.
+func TestRestoredFillerAgreesWithTheBucket(t *testing.T) {
+	w := worldWithoutDisks(t)
+	first := w.batchBeforeGap()
+	m := &bucket.Manifest{Name: bucket.Name{Term: 2, Counter: 2}, State: bucket.Backup, End: 6,
+		Objects: []bucket.Object{{Name: bucket.Name{Term: 2, Counter: 1}, Next: 6, Bytes: int64(len(first))}},
+		Epochs:  []bucket.Epoch{{Epoch: 1, Start: 0}, {Epoch: 2, Start: 3}}}
+	w.disks[1] = w.disk(nil)
+	s, err := store.Open(store.Options{FS: w.disks[1], Dir: dataDir, Manual: true})
+	w.must(err)
+	w.must(s.RaiseFormat(feature.Newest()))
+	l, err := s.OpenLog(testID, testTP, store.Config{RetentionAge: -1, RetentionBytes: -1})
+	w.must(err)
+	w.must(l.Seed(store.Seed{Replica: 1, Voters: 1, Term: 10_002, Manifest: m,
+		Scan: func(_ bucket.Object, visit func(batch.Batch) error) error { return visit(first) }}))
+	w.must(s.Close())
+
+	var end kafkaproto.Offset
+	w.withLog(w.disks[1], func(l *store.Log) {
+		w.append(l)
+		end = l.EndOffset()
+	})
+	w.facts.Bucket = map[kafkaproto.PartitionID]Uploaded{testID: {Manifest: m, Pointer: m.Pointer(0)}}
+	if p, _ := w.plan(map[kafkaproto.NodeID]vfs.FS{1: w.disks[1]}); p.Steps[0].End != end {
+		t.Errorf("the log ends at %d, but the step is %+v", end, p.Steps[0])
 	}
 }

@@ -62,16 +62,6 @@ func (u Uploaded) terms() (terms []salvage.TermRange) {
 	return terms
 }
 
-// epochBefore returns the leader epoch of the last uploaded offset below end, or 0.
-func (u Uploaded) epochBefore(end kafkaproto.Offset) (epoch kafkaproto.LeaderEpoch) {
-	for _, t := range u.terms() {
-		if t.Start < end {
-			epoch = kafkaproto.LeaderEpoch(t.Term)
-		}
-	}
-	return epoch
-}
-
 // withoutDeletedTerms drops the bucket's terms below the log start of a copy that agrees with it from there on. Records that
 // were deleted before their upload count as the previous term in a manifest, and the copy may still have their batches.
 func withoutDeletedTerms(history []salvage.TermRange, copies []*candidate) []salvage.TermRange {
@@ -153,7 +143,9 @@ const (
 // addObjects makes the step's log point to the objects, and ends the transactions whose markers only they know.
 func (s *Step) addObjects(up Uploaded, chosen *candidate, backup bool) {
 	p, t := up.Pointer, &s.target
-	t.LastEpoch = up.epochBefore(t.End)
+	if up.Manifest != nil {
+		t.LastEpoch = up.Manifest.EpochBefore(t.End)
+	}
 	// The cleaner passes the end of a backup, and may remove markers there, only once that is stale.
 	uncleaned := p.State == bucket.Tiered && s.End > p.End || p.State == bucket.Backup && chosen.Remote.State == bucket.Backup && s.End >= p.End
 	if m := up.Manifest; m != nil && len(m.Crossing) > 0 && !backup && uncleaned && s.Start < p.End && p.Start <= s.Start && chosen.valid >= s.End {
