@@ -333,7 +333,7 @@ func (s *Store) moveOutside(dir string, rest *restDir, keep keptRun) error {
 			end = keep.to.pos
 		}
 		switch {
-		case base == keep.End && st.Size() == 0: // After a gap of compaction, only it shows a repetition where the run ends.
+		case base == keep.End && st.Size() == 0: // It stays: after a gap of compaction, a rerun has no other evidence of the end.
 		case !inside && st.Size() == 0:
 			err = s.o.Gate.Pass(name, gate.Empty(st.Size()), func() error { return s.fs.Remove(name) })
 		case !inside:

@@ -26,7 +26,7 @@ type fullDisk struct {
 	electionTicks, heartbeatTicks int
 
 	blockedIn  uint64 // the term in which the first blocked write failed
-	superseded bool   // a snapshot was rejected for the blocked entries, and its leader sends no other while they hold the responses
+	superseded bool   // a snapshot has arrived since that write; the leader sends no other while blocked entries hold the responses
 	abstain    int    // ticks left without pre-votes
 }
 
