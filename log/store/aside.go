@@ -156,6 +156,7 @@ func (l *Log) lacksRecordsOf(dir string, term uint64) (bool, error) {
 			continue
 		}
 		last := scan.terms[len(scan.terms)-1]
+		last.End = scan.batchEnd
 		if !salvage.Separates(last.Term, term) {
 			return false, nil
 		}

@@ -82,9 +82,9 @@ func (r *logRecovery) checkTail(i int, end kafkaproto.Offset) error {
 	if scan.end > r.g.Synced.Offset && scan.lastTerm() > r.g.LastTerm() {
 		return kafkaproto.Corruptf("%s has corrupt or missing bytes before a batch of leader epoch %d, which the journal lacks", r.l.dir, scan.lastTerm())
 	}
-	if n := len(scan.terms); r.o.clean && n > 0 && scan.terms[n-1].End > end && r.wasClosed() {
+	if r.o.clean && scan.batchEnd > end && r.wasClosed() {
 		return kafkaproto.Corruptf("%s has corrupt or missing bytes at offset %d, and batches up to offset %d, which the journal lacks",
-			r.l.dir, end, scan.terms[n-1].End-1)
+			r.l.dir, end, scan.batchEnd-1)
 	}
 	return nil
 }

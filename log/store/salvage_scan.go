@@ -34,6 +34,7 @@ type copyScan struct {
 	runs      []salvage.Range
 	runStarts []filePosition
 	terms     []salvage.TermRange
+	batchEnd  kafkaproto.Offset // of the last readable batch; its term ends earlier if it fills a gap
 	samples   []salvage.Sample  // one for each term with records
 	rejected  salvage.TermRange // see salvage.Copy
 	problems  []scanProblem
@@ -245,17 +246,26 @@ func (c *copyScan) headerAt(i int, pos int64) (batch.Header, bool) {
 
 func (c *copyScan) accept(b batch.Batch, at filePosition) {
 	c.extend(at, b.NextOffset())
+	c.batchEnd = b.NextOffset()
 	if term := termOf(b.Header()); len(c.terms) == 0 || term > c.lastTerm() {
 		c.terms = append(c.terms, salvage.TermRange{Range: salvage.Range{Start: b.BaseOffset()}, Term: term})
 	}
 	term := &c.terms[len(c.terms)-1]
-	term.End = b.NextOffset()
+	if !fillsGap(b, *term) {
+		term.End = b.NextOffset()
+	}
 	if n := len(c.samples); !b.IsControl() && (n == 0 || c.samples[n-1].Offset < term.Start) {
 		c.samples = append(c.samples, salvage.Sample{Offset: b.BaseOffset(), CRC: b.CRC()})
 	}
 	if c.visit != nil {
 		c.visit(b, at)
 	}
+}
+
+// fillsGap reports whether a batch can be the filler that a recovery writes after a gap of compaction. Without a bucket
+// it repeats the term before the gap, so it is no evidence that the term lasted. A mirror's filler follows no gap.
+func fillsGap(b batch.Batch, term salvage.TermRange) bool {
+	return b.Count() == 0 && b.NextOffset() == b.BaseOffset()+1 && term.Len() > 0 && b.BaseOffset() > term.End
 }
 
 func (c *copyScan) lastTerm() uint64 {

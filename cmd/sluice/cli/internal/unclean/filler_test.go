@@ -72,10 +72,12 @@ func TestFillerAgreesWithTheBucket(t *testing.T) {
 	m := &bucket.Manifest{Name: bucket.Name{Term: 2, Counter: 2}, State: bucket.Backup, End: 6,
 		Epochs: []bucket.Epoch{{Epoch: 1, Start: 0}, {Epoch: 2, Start: 3}}}
 	up := Uploaded{Manifest: m, Pointer: bucket.Pointer{State: m.State, Manifest: m.Name, End: m.End}}
-	for _, expired := range []bool{false, true} {
+	for _, c := range []struct{ expired, withoutBucket bool }{{}, {expired: true}, {withoutBucket: true}} {
 		w := worldWithoutDisks(t)
 		w.disks[1] = w.diskWithGap()
-		w.facts.Bucket = map[kafkaproto.PartitionID]Uploaded{testID: up}
+		if !c.withoutBucket {
+			w.facts.Bucket = map[kafkaproto.PartitionID]Uploaded{testID: up}
+		}
 		p, dirs := w.plan(map[kafkaproto.NodeID]vfs.FS{1: w.disks[1]})
 		w.must(p.Apply(dirs, time.Time{}))
 		w.must(dirs[0].Close())
@@ -84,18 +86,19 @@ func TestFillerAgreesWithTheBucket(t *testing.T) {
 		w.withLog(w.disks[1], func(l *store.Log) {
 			w.append(l)
 			end = l.EndOffset()
-			if expired {
+			if c.expired {
 				w.must(l.DeleteRecords(5))
 			}
 		})
 		f := w.read(w.disks[1], "")
-		if expired {
+		if c.expired {
 			f.remove(fmt.Sprintf("t-0/%020d.", 0))
 		}
 
+		w.facts.Bucket = map[kafkaproto.PartitionID]Uploaded{testID: up}
 		p, _ = w.plan(map[kafkaproto.NodeID]vfs.FS{1: w.disk(f)})
 		if s := p.Steps[0]; s.End != end {
-			t.Errorf("first segment expired: %v; the log ends at %d, but the step is %+v", expired, end, s)
+			t.Errorf("%+v: the log ends at %d, but the step is %+v", c, end, s)
 		}
 	}
 }
