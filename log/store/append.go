@@ -74,6 +74,8 @@ func (l *Log) writeFailed(err error) error {
 		return err
 	case errors.Is(err, segment.ErrBroken):
 		l.goOffline(fmt.Errorf("append to %s: %w", l.tp, err))
+	case errors.Is(err, errShiftedIndexes):
+		l.MarkCorrupt(fmt.Errorf("append to %s: %w", l.tp, err))
 	case vfs.IsNoSpace(err):
 		l.store.space.exhausted()
 	}

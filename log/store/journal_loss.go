@@ -58,10 +58,29 @@ func (s *Store) ClearJournalLoss() error {
 // errJournalTruncated is the evidence that the journal has lost synced records. Its own file cannot show that.
 var errJournalTruncated = errors.New("the journal ends before that term")
 
+// errShiftedIndexes is the evidence that this replica has batches at the indexes of the leader's non-data entries. If the
+// leader's batch lies beyond the log end instead, the fault is the leader's.
+var errShiftedIndexes = errors.New("the journal has lost Raft entries")
+
 // isAheadOfJournal reports whether a log with one replica has a batch of a term that the journal does not know. No crash
 // leaves one, because such a log syncs its term before the first append (R1). Before the recovery point, the batch is at fault.
 func (r *logRecovery) isAheadOfJournal(h batch.Header) bool {
 	return !replicated(r.g.Conf.State) && h.BaseOffset >= r.g.Synced.Offset && int64(h.LeaderEpoch) > int64(r.g.LastTerm())
+}
+
+// checkCounted compares the Raft indexes that the segments have stored with those that the journal implies. No crash loses a
+// non-data entry before a batch (R1). A replica that lacks one would skip a configuration change that its peers have applied.
+func (r *logRecovery) checkCounted() error {
+	if !replicated(r.g.Conf.State) {
+		return nil
+	}
+	for _, seg := range r.segs {
+		if counted := r.counted[seg]; counted > 0 && seg.LastIndex() > counted {
+			return kafkaproto.Corruptf("%s ends at Raft index %d, but the journal lacks %d of the entries before it",
+				seg.Path(), seg.LastIndex(), seg.LastIndex()-counted)
+		}
+	}
+	return nil
 }
 
 // checkTail must pass before the segments from i on lose the bytes that follow the offset end. It searches behind the bad

@@ -40,6 +40,8 @@ type logRecovery struct {
 	// txnsTo is how far the lists of aborted transactions go of segments that were recovered.
 	txnsTo map[*segment.Segment]kafkaproto.Offset
 	walked int64 // bytes of batches that no index covered
+	// counted is the Raft index that the journal implies for a segment's last batch after the recovery point.
+	counted map[*segment.Segment]uint64
 }
 
 // run recovers the log. A corruption error takes it offline and leaves its files as they are.
@@ -60,6 +62,7 @@ func (r *logRecovery) run() error {
 
 func (r *logRecovery) recover() error {
 	r.txnsTo = make(map[*segment.Segment]kafkaproto.Offset)
+	r.counted = make(map[*segment.Segment]uint64)
 	if err := r.begin(); err != nil {
 		return err
 	}
@@ -97,6 +100,9 @@ func (r *logRecovery) recover() error {
 		return err
 	}
 	if err := r.must.end(r.end); err != nil {
+		return err
+	}
+	if err := r.checkCounted(); err != nil {
 		return err
 	}
 	return r.finish()
@@ -238,7 +244,13 @@ func (r *logRecovery) recoverSegment(i int) (stop bool, err error) {
 		}
 		check := r.check(seg)
 		how := segment.Recovery{From: from, BaseIndex: base, Index: r.nextIndex, CheckHeader: check}
-		how.Check = func(b batch.Batch, pos int64) error { return check(b.Header(), pos) }
+		how.Check = func(b batch.Batch, pos int64) error {
+			err := check(b.Header(), pos)
+			if err == nil && base != 0 {
+				r.counted[seg] = r.nextIndex(max(r.counted[seg], base-1, r.g.Synced.Index), b.Header())
+			}
+			return err
+		}
 		if base != 0 { // compaction may have rewritten any other
 			how.Headers = r.headersOf(seg)
 		}

@@ -156,6 +156,9 @@ func (l *Log) checkEntries(ents []Entry) ([]journal.Record, error) {
 			if whole, err := batch.First(b); err != nil || len(whole) != len(b) {
 				return nil, fmt.Errorf("entry %d is not exactly one batch: %w", index, err)
 			}
+			if b.BaseOffset() < end {
+				return nil, fmt.Errorf("entry %d has a batch at offset %d, but the log ends at %d: %w", index, b.BaseOffset(), end, errShiftedIndexes)
+			}
 			if b.BaseOffset() != end || uint64(b.LeaderEpoch()) != e.Term {
 				return nil, fmt.Errorf("entry %d of term %d has a batch at offset %d, %d is next, "+
 					"with leader epoch %d", index, e.Term, b.BaseOffset(), end, b.LeaderEpoch())
