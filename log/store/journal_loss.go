@@ -75,6 +75,10 @@ func (r *logRecovery) checkCounted() error {
 		return nil
 	}
 	for _, seg := range r.segs {
+		if stored := r.storedBase[seg]; seg.Size() > 0 && stored > seg.BaseIndex() {
+			return kafkaproto.Corruptf("%s starts at Raft index %d, but the journal lacks %d of the entries before it",
+				seg.Path(), stored, stored-seg.BaseIndex())
+		}
 		if counted := r.counted[seg]; counted > 0 && seg.LastIndex() > counted {
 			return kafkaproto.Corruptf("%s ends at Raft index %d, but the journal lacks %d of the entries before it",
 				seg.Path(), seg.LastIndex(), seg.LastIndex()-counted)

@@ -42,6 +42,8 @@ type logRecovery struct {
 	walked int64 // bytes of batches that no index covered
 	// counted is the Raft index that the journal implies for a segment's last batch after the recovery point.
 	counted map[*segment.Segment]uint64
+	// storedBase is the Raft index that a segment had stored for its first batch, before recovery renumbered it.
+	storedBase map[*segment.Segment]uint64
 }
 
 // run recovers the log. A corruption error takes it offline and leaves its files as they are.
@@ -62,7 +64,7 @@ func (r *logRecovery) run() error {
 
 func (r *logRecovery) recover() error {
 	r.txnsTo = make(map[*segment.Segment]kafkaproto.Offset)
-	r.counted = make(map[*segment.Segment]uint64)
+	r.counted, r.storedBase = make(map[*segment.Segment]uint64), make(map[*segment.Segment]uint64)
 	if err := r.begin(); err != nil {
 		return err
 	}
@@ -241,6 +243,9 @@ func (r *logRecovery) recoverSegment(i int) (stop bool, err error) {
 			if err := seg.DropCache(from); err != nil {
 				return false, err
 			}
+		}
+		if base != 0 && seg.Ready() {
+			r.storedBase[seg] = seg.BaseIndex()
 		}
 		check := r.check(seg)
 		how := segment.Recovery{From: from, BaseIndex: base, Index: r.nextIndex, CheckHeader: check}

@@ -1,10 +1,12 @@
 package store
 
 import (
+	"path"
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -17,6 +19,34 @@ func TestOnlyTheShiftedReplicaGoesOffline(t *testing.T) {
 		_, err := l.AppendEntries(entriesFrom(l, 5, 2, offset, 1))
 		if err == nil || l.EndOffset() != 3 || kafkaproto.IsCorrupt(l.Offline()) != want {
 			t.Errorf("batch at %d: error %v, log end %d, offline: %v", offset, err, l.EndOffset(), l.Offline())
+		}
+		closeStore(t, s)
+	}
+}
+
+// TestJournalWithoutTheEntryBeforeASegment reverts the journal to before a non-data entry that a new segment follows.
+func TestJournalWithoutTheEntryBeforeASegment(t *testing.T) {
+	for _, reverted := range []bool{false, true} {
+		fsys, clk := vfs.Memory(), clock.NewManual(testStart)
+		s, l := replicaOf(t, fsys, clk, Config{})
+		appendEntries(t, l, entriesFrom(l, 1, 1, 0, 3))
+		closeStore(t, s)
+		s, l = replicaOf(t, fsys, clk, Config{})
+		older := filesWithExt(fsys, path.Join("/data", journalDir), ".wal")
+
+		appendEntries(t, l, []Entry{{Index: 5, Term: 1, Kind: EntryLogStart, Data: journal.LogStartData(0)}})
+		noError(t, l.Roll())
+		appendEntries(t, l, entriesFrom(l, 5, 1, 3, 2)[1:])
+		closeStore(t, s)
+		for name, content := range older {
+			if reverted {
+				noError(t, vfs.WriteFileAtomic(fsys, name, content))
+			}
+		}
+
+		s = openStore(t, testOptions(t, fsys, clk))
+		if err := s.logOf(testID(1)).Offline(); kafkaproto.IsCorrupt(err) != reverted {
+			t.Errorf("journal reverted: %v; offline: %v", reverted, err)
 		}
 		closeStore(t, s)
 	}
