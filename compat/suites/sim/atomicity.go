@@ -90,8 +90,11 @@ func (c *checker) atomic() {
 func (c *checker) readCommitted(b *Broker, p *Part, committed []kafkaproto.Offset) {
 	ep := b.engine.ByID(p.id)
 	for off := ep.LogStart(); off < ep.HighWatermark(); {
+		off = c.w.awaitCached(b, p, off)
+		if off == ep.HighWatermark() {
+			return
+		}
 		from := off
-		c.w.awaitCached(b, p, off)
 		b.fetch(p.tp.Topic, fetchOptions{offset: off, epoch: kafkaproto.NoEpoch, readCommitted: true}, func(got *fetched, err error) {
 			if err == nil {
 				_, err = batch.Scan(got.RecordBatches, func(_ int, one batch.Batch) (bool, error) {

@@ -34,6 +34,7 @@ type rejoiner struct {
 	directory string                 // empty while the broker has its first directory id
 	pending   *quorum.StateLostError // nil unless the broker waits to be admitted
 	expected  bool                   // the broker was made to lose state
+	outdated  bool                   // the disk lacks the latest start, which the join request would reveal
 	retryAt   time.Time
 }
 
@@ -75,7 +76,7 @@ func (b *Broker) admitted() bool {
 		w.command(via, meta.ChangeBroker{ID: b.node, Change: meta.FenceBroker, Epoch: old.Epoch}, fmt.Sprint("fence ", b.node))
 		w.command(via, meta.ReplaceBroker{
 			Broker: meta.RegisterBroker{ID: b.node, Directory: r.pending.Successor, Peer: old.Peer, Features: old.Features, Role: old.Role},
-			Epoch:  old.Epoch, KeepReplicas: r.pending.MetadataOnly,
+			Epoch:  old.Epoch, KeepReplicas: r.pending.MetadataOnly && !r.outdated,
 		}, fmt.Sprint("replace ", b.node))
 	}
 	return false
@@ -161,7 +162,7 @@ func (a *amnesia) lose(b *Broker, loss stateLoss, backup *vfs.PowerFS) {
 		id := kafkaproto.TopicID{7, byte(b.node), byte(b.boot >> 8), byte(b.boot), 6: 0x40, 8: 0x80}
 		b.rejoin.pending = &quorum.StateLostError{Successor: id.String()}
 	case olderCopy:
-		b.disk = backup
+		b.disk, b.rejoin.outdated = backup, true
 	case missingJournal:
 		a.must(b.disk.RemoveAll("/data/journal"))
 	case missingMetadata:

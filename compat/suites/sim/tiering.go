@@ -227,7 +227,10 @@ func (s *objectStore) drain() {
 		for _, n := range nodes {
 			b := w.broker(n)
 			for off := b.holds[p.id].LogStart(); off < b.holds[p.id].HighWatermark(); {
-				w.awaitCached(b, p, off)
+				off = w.awaitCached(b, p, off)
+				if off == b.holds[p.id].HighWatermark() {
+					break
+				}
 				next := w.check.read(b, p, off)
 				if next <= off {
 					w.fail("consumed", "%s on %d cannot be read at offset %d", p.tp, n, off)
@@ -279,11 +282,13 @@ func (s *objectStore) lacksBackup(since time.Time) string {
 	return "no controller is active"
 }
 
-// awaitCached waits until a replica can serve an offset that is only in the bucket.
-func (w *World) awaitCached(b *Broker, p *Part, off kafkaproto.Offset) {
+// awaitCached waits until a replica can serve an offset that is only in the bucket. It returns that offset, or the log start
+// if retention has passed it meanwhile.
+func (w *World) awaitCached(b *Broker, p *Part, off kafkaproto.Offset) kafkaproto.Offset {
 	ep := b.engine.ByID(p.id)
 	var err error
 	if off < ep.Log().LocalStart() && !w.await(func() bool {
+		off = max(off, ep.LogStart())
 		r, readErr := ep.Read(off, 1<<20, engine.ReadCommitted, true)
 		if err = readErr; err == nil {
 			_, err = bytesOf(r.Range)
@@ -292,4 +297,5 @@ func (w *World) awaitCached(b *Broker, p *Part, off kafkaproto.Offset) {
 	}) {
 		w.fail("consumed", "%s on %d at offset %d: %v", p.tp, b.node, off, err)
 	}
+	return off
 }
