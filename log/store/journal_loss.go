@@ -68,6 +68,15 @@ func (r *logRecovery) isAheadOfJournal(h batch.Header) bool {
 	return !replicated(r.g.Conf.State) && h.BaseOffset >= r.g.Synced.Offset && int64(h.LeaderEpoch) > int64(r.g.LastTerm())
 }
 
+// errUnknownTerm is the evidence that a replica's journal has lost synced records, or that a batch's leader epoch is corrupt.
+var errUnknownTerm = errors.New("this replica's journal lacks that term")
+
+// hasUnknownTerm reports whether a replica has an intact batch of a term that it has never entered. No crash leaves one (R1),
+// so the batch may be acknowledged, and must not be truncated as a torn tail.
+func (r *logRecovery) hasUnknownTerm(b batch.Batch) bool {
+	return !r.o.lost && replicated(r.g.Conf.State) && int64(b.LeaderEpoch()) > int64(max(r.g.HardState.Term, r.g.LastTerm()))
+}
+
 // checkCounted compares the Raft indexes that the segments have stored with those that the journal implies. No crash loses a
 // non-data entry before a batch (R1). A replica that lacks one would skip a configuration change that its peers have applied.
 func (r *logRecovery) checkCounted() error {

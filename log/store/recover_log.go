@@ -251,6 +251,9 @@ func (r *logRecovery) recoverSegment(i int) (stop bool, err error) {
 		how := segment.Recovery{From: from, BaseIndex: base, Index: r.nextIndex, CheckHeader: check}
 		how.Check = func(b batch.Batch, pos int64) error {
 			err := check(b.Header(), pos)
+			if err != nil && r.hasUnknownTerm(b) {
+				return kafkaproto.Corruptf("%s: the batch at position %d has leader epoch %d: %w", seg.Path(), pos, b.LeaderEpoch(), errUnknownTerm)
+			}
 			if err == nil && base != 0 {
 				r.counted[seg] = r.nextIndex(max(r.counted[seg], base-1, r.g.Synced.Index), b.Header())
 			}
@@ -383,7 +386,7 @@ func (r *logRecovery) check(seg *segment.Segment) func(h batch.Header, pos int64
 // cut cuts the torn tail of segment i, which lies above the mark, and drops all segments behind. It
 // is kept in side files (ruling 4).
 func (r *logRecovery) cut(i int, rec segment.Recovered) error {
-	if errors.Is(rec.Cause, errJournalTruncated) {
+	if errors.Is(rec.Cause, errJournalTruncated) || errors.Is(rec.Cause, errUnknownTerm) {
 		return rec.Cause
 	}
 	if err := r.checkTail(i, r.segs[i].NextOffset()); err != nil {

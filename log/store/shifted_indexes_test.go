@@ -1,6 +1,8 @@
 package store
 
 import (
+	"bytes"
+	"maps"
 	"path"
 	"testing"
 
@@ -47,6 +49,38 @@ func TestJournalWithoutTheEntryBeforeASegment(t *testing.T) {
 		s = openStore(t, testOptions(t, fsys, clk))
 		if err := s.logOf(testID(1)).Offline(); kafkaproto.IsCorrupt(err) != reverted {
 			t.Errorf("journal reverted: %v; offline: %v", reverted, err)
+		}
+		closeStore(t, s)
+	}
+}
+
+// TestJournalWithoutTheLastTerm reverts the journal to before a term that has batches. If the replica is known to have
+// entered that term, they can be the remains of an interrupted truncation.
+func TestJournalWithoutTheLastTerm(t *testing.T) {
+	for _, entered := range []bool{false, true} {
+		fsys, clk := vfs.Memory(), clock.NewManual(testStart)
+		s, l := replicaOf(t, fsys, clk, Config{})
+		appendEntries(t, l, entriesFrom(l, 1, 1, 0, 3))
+		if entered {
+			_, err := l.SaveHardState(journal.HardState{Term: 2})
+			noError(t, err)
+		}
+		closeStore(t, s)
+		s, l = replicaOf(t, fsys, clk, Config{})
+		older := filesWithExt(fsys, path.Join("/data", journalDir), ".wal")
+
+		appendEntries(t, l, entriesFrom(l, 5, 2, 3, 2))
+		closeStore(t, s)
+		for name, content := range older {
+			noError(t, vfs.WriteFileAtomic(fsys, name, content))
+		}
+		before := filesWithExt(fsys, l.dir, ".log")
+
+		s = openStore(t, testOptions(t, fsys, clk))
+		err := s.logOf(testID(1)).Offline()
+		isKept := maps.EqualFunc(before, filesWithExt(fsys, l.dir, ".log"), bytes.Equal)
+		if kafkaproto.IsCorrupt(err) == entered || isKept == entered {
+			t.Errorf("term entered: %v; offline: %v; batches kept: %v", entered, err, isKept)
 		}
 		closeStore(t, s)
 	}
