@@ -25,8 +25,14 @@ func (r *replicated) stopIfDiverged(m *raftdata.Message, after *after) bool {
 	if err != nil || ours == theirs || theirs == 0 {
 		return false
 	}
-	cause := fmt.Errorf("the leader has lost committed records: entry %d has term %d there and term %d here; this replica "+
-		"is rebuilt from the leader, and its files are kept in a directory named *-lost (see `sluice docs operate/recover`)", index, theirs, ours)
+	r.stopDiverged(fmt.Errorf("the leader has lost committed records: entry %d has term %d there and term %d here", index, theirs, ours), after)
+	return true
+}
+
+// stopDiverged stops a replica whose log differs from its leader's, and keeps its files. The caller holds mu.
+func (r *replicated) stopDiverged(evidence error, after *after) {
+	cause := fmt.Errorf("%w; this replica is rebuilt from the leader, and its files are kept in a directory named *-lost "+
+		"(see `sluice docs operate/recover`)", evidence)
 	after.add(func() {
 		if err := r.p.log.MarkDiverged(cause); err != nil {
 			r.e.log.Error("failed to mark a replica that has diverged; it stays offline until a restart; check the disk",
@@ -34,5 +40,4 @@ func (r *replicated) stopIfDiverged(m *raftdata.Message, after *after) bool {
 		}
 	})
 	r.die(errOffline(r.p.tp, cause), after)
-	return true
 }

@@ -334,6 +334,9 @@ func (r *replicated) stepAll(after *after) {
 	r.noteOutput(&out)
 	r.publish(&out, after)
 	r.syncCanWait.Store(len(s.proposals) > 0 && r.p.spread.Load() == everything && r.g.AwaitsFollowers())
+	if evidence := r.g.Diverged(); evidence != nil {
+		r.stopDiverged(evidence, after)
+	}
 }
 
 func (r *replicated) propose(w *proposal) (store.Appended, error) {

@@ -341,6 +341,10 @@ func (g *Group) install(snap raftdata.Snapshot) error {
 
 // apply takes committed entries: the high watermark, and changes of the configuration.
 func (g *Group) apply(m *pb.Message) {
+	if g.diverged != nil {
+		return
+	}
+
 	hw, last := g.hw, uint64(0)
 	for i := range m.Entries {
 		e := raftproto.ToEntry(m.Entries[i])
@@ -364,6 +368,9 @@ func (g *Group) apply(m *pb.Message) {
 			}
 		case store.EntryConf, store.EntryConfV2:
 			g.applyConf(e)
+			if g.diverged != nil {
+				return
+			}
 		}
 	}
 	if last > 0 {
@@ -374,11 +381,19 @@ func (g *Group) apply(m *pb.Message) {
 	g.respond(m.Responses)
 }
 
+// Diverged returns the reason why a committed entry cannot be applied, or nil. The group then applies nothing more.
+func (g *Group) Diverged() error { return g.diverged }
+
 func (g *Group) applyConf(e raftdata.Entry) {
 	cc, err := parseConfChange(e)
 	if err != nil {
 		panic(fmt.Sprintf("group: configuration change %d of %s: %v", e.Index, g.log.TP(), err))
 	}
+	if err := checkConfChange(g.conf, cc); err != nil {
+		g.diverged = fmt.Errorf("this replica or its leader has lost Raft entries: the configuration change at index %d does not apply: %w", e.Index, err)
+		return
+	}
+
 	g.changeConf(cc, e.Index)
 	g.calm = 0
 	g.sendLate() // the followers may have committed the change before this leader could apply it

@@ -82,6 +82,7 @@ type Group struct {
 	conf      journal.ConfState
 	confAt    store.Ticket // of the write of conf
 	confIndex uint64       // of the entry that made it
+	diverged  error
 	exclusion exclusion
 	election  election
 	reads     readContext
