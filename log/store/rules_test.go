@@ -350,12 +350,25 @@ func (r *rulesRun) receive() {
 	ok := r.do("append", func() error {
 		r.kept = min(r.kept, same)
 		r.acked = min(r.acked, same)
+		if err := r.enterTerm(leader[len(leader)-1].e.Term); err != nil {
+			return err
+		}
 		_, err := r.l.AppendEntries(entries(leader[from:to]))
 		return err
 	})
 	if ok {
 		r.log = leader[:to:to]
 	}
+}
+
+// enterTerm journals a new leader's term ahead of its entries, without a sync, as a Raft group does.
+func (r *rulesRun) enterTerm(term uint64) error {
+	hard := r.l.raft.view.Load().HardState
+	if term <= hard.Term {
+		return nil
+	}
+	_, err := r.l.SaveHardState(journal.HardState{Term: term, Commit: hard.Commit})
+	return err
 }
 
 // commit commits what was reported as durable, or a part of it; what the newest leader does not have,
