@@ -53,6 +53,8 @@ type Recovered struct {
 	// added: AppendAborted, or SetAborted with the whole list of a sealed segment, whose indexes are
 	// not written before that.
 	TxnsTo kafkaproto.Offset
+	// StoredBase is the Raft index of the first batch according to valid indexes on disk, or 0 if there were none.
+	StoredBase uint64
 }
 
 // Recover makes the segment ready. A bad batch below r.From is returned as a corruption error, and
@@ -100,7 +102,7 @@ func (s *Segment) Recover(r Recovery) (Recovered, error) {
 
 // recovered walks the batches and gives the builder that has seen them.
 func (s *Segment) recovered(f vfs.File, r Recovery, out *Recovered) (*builder, error) {
-	b, txns, err := s.startRecovery(f, r)
+	b, txns, err := s.startRecovery(f, r, out)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +143,7 @@ func (s *Segment) recovered(f vfs.File, r Recovery, out *Recovered) (*builder, e
 
 // startRecovery is a builder at the end of what the indexes on disk cover, with the aborted
 // transactions up to there; or one at the start.
-func (s *Segment) startRecovery(f vfs.File, r Recovery) (*builder, *txnList, error) {
+func (s *Segment) startRecovery(f vfs.File, r Recovery, out *Recovered) (*builder, *txnList, error) {
 	s.setFlushed(flushed{})
 	fresh := s.builder(r.BaseIndex)
 	sum, err := s.loadSummary(s.fileSize)
@@ -157,6 +159,9 @@ func (s *Segment) startRecovery(f vfs.File, r Recovery) (*builder, *txnList, err
 	b, err := s.restore(f, sum)
 	if err != nil {
 		return &fresh, nil, unlessCorrupt(err)
+	}
+	if b.size > 0 {
+		out.StoredBase = b.baseIndex
 	}
 	if same, err := s.sameIndex(f, &b, r); err != nil || !same {
 		return &fresh, nil, err

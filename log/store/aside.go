@@ -76,7 +76,7 @@ func (s *Store) trySetAside(id kafkaproto.PartitionID, from string) error {
 		s.log.Warn("failed to rename a replaced replica's directory; retrying", "directory", from, "error", err)
 		return err
 	case suffix == lostSuffix:
-		s.log.Warn("kept a replica with committed records that its leader lacks; delete the directory if you do not need it",
+		s.log.Warn("kept a replica that may have committed records that its leader lacks; delete the directory if you do not need it",
 			"partition", partition, "directory", dir)
 	default:
 		s.log.Info("keeping a corrupt replica's data until the replica is rebuilt", "partition", partition, "directory", dir)

@@ -74,7 +74,16 @@ var errUnknownTerm = errors.New("this replica's journal lacks that term")
 // hasUnknownTerm reports whether a replica has an intact batch of a term that it has never entered. No crash leaves one (R1),
 // so the batch may be acknowledged, and must not be truncated as a torn tail.
 func (r *logRecovery) hasUnknownTerm(b batch.Batch) bool {
-	return !r.o.lost && replicated(r.g.Conf.State) && int64(b.LeaderEpoch()) > int64(max(r.g.HardState.Term, r.g.LastTerm()))
+	return !r.o.lost && replicated(r.g.Conf.State) && int64(b.LeaderEpoch()) > int64(r.knownTerm())
+}
+
+// knownTerm returns the highest term that a batch can have after a crash. A replica may still have the batches of a term
+// whose no-op it has truncated (R3).
+func (r *logRecovery) knownTerm() uint64 {
+	if replicated(r.g.Conf.State) {
+		return max(r.g.HardState.Term, r.g.LastTerm())
+	}
+	return r.g.LastTerm()
 }
 
 // checkCounted compares the Raft indexes that the segments have stored with those that the journal implies. No crash loses a
@@ -97,24 +106,24 @@ func (r *logRecovery) checkCounted() error {
 }
 
 // checkTail must pass before the segments from i on lose the bytes that follow the offset end. It searches behind the bad
-// bytes for a term that is ahead of the journal, or for any batch if the log was closed. After a crash it needs the epoch
-// checkpoint as a second sign, because a torn record may contain a batch.
+// bytes for a term that is ahead of the journal, or for any batch if the only replica was closed. After a crash it needs the
+// epoch checkpoint as a second sign, because a torn record may contain a batch.
 func (r *logRecovery) checkTail(i int, end kafkaproto.Offset) error {
-	if r.o.lost || replicated(r.g.Conf.State) {
+	if r.o.lost {
 		return nil
 	}
 	epochs, _ := segment.ReadEpochs(r.l.store.fs, r.l.dir) // an unreadable file shows nothing
-	if !r.o.clean && (len(epochs) == 0 || int64(epochs[len(epochs)-1].Epoch) <= int64(r.g.LastTerm())) {
+	if !r.o.clean && (len(epochs) == 0 || int64(epochs[len(epochs)-1].Epoch) <= int64(r.knownTerm())) {
 		return nil
 	}
 	scan := &copyScan{must: unjournaled(r.l.store.fs, r.l.dir), bases: r.bases[i:]}
 	if err := scan.run(); err != nil {
 		return err
 	}
-	if scan.end > r.g.Synced.Offset && scan.lastTerm() > r.g.LastTerm() {
+	if scan.end > r.g.Synced.Offset && scan.lastTerm() > r.knownTerm() {
 		return kafkaproto.Corruptf("%s has corrupt or missing bytes before a batch of leader epoch %d, which the journal lacks", r.l.dir, scan.lastTerm())
 	}
-	if r.o.clean && scan.batchEnd > end && r.wasClosed() {
+	if r.o.clean && !replicated(r.g.Conf.State) && scan.batchEnd > end && r.wasClosed() {
 		return kafkaproto.Corruptf("%s has corrupt or missing bytes at offset %d, and batches up to offset %d, which the journal lacks",
 			r.l.dir, end, scan.batchEnd-1)
 	}

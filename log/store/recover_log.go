@@ -244,9 +244,6 @@ func (r *logRecovery) recoverSegment(i int) (stop bool, err error) {
 				return false, err
 			}
 		}
-		if base != 0 && seg.Ready() {
-			r.storedBase[seg] = seg.BaseIndex()
-		}
 		check := r.check(seg)
 		how := segment.Recovery{From: from, BaseIndex: base, Index: r.nextIndex, CheckHeader: check}
 		how.Check = func(b batch.Batch, pos int64) error {
@@ -265,6 +262,9 @@ func (r *logRecovery) recoverSegment(i int) (stop bool, err error) {
 		rec, err := seg.Recover(how)
 		if err != nil {
 			return false, r.must.appended(seg.BaseOffset(), from, err)
+		}
+		if base != 0 {
+			r.storedBase[seg] = rec.StoredBase
 		}
 		r.txnsTo[seg] = rec.TxnsTo
 		r.walked += rec.Walked

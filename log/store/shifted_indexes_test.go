@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -27,8 +28,9 @@ func TestOnlyTheShiftedReplicaGoesOffline(t *testing.T) {
 }
 
 // TestJournalWithoutTheEntryBeforeASegment reverts the journal to before a non-data entry that a new segment follows.
+// After a crash, that segment's indexes cover only its first batches.
 func TestJournalWithoutTheEntryBeforeASegment(t *testing.T) {
-	for _, reverted := range []bool{false, true} {
+	for _, c := range []struct{ reverted, crashed bool }{{}, {crashed: true}, {reverted: true}, {reverted: true, crashed: true}} {
 		fsys, clk := vfs.Memory(), clock.NewManual(testStart)
 		s, l := replicaOf(t, fsys, clk, Config{})
 		appendEntries(t, l, entriesFrom(l, 1, 1, 0, 3))
@@ -40,47 +42,76 @@ func TestJournalWithoutTheEntryBeforeASegment(t *testing.T) {
 		noError(t, l.Roll())
 		appendEntries(t, l, entriesFrom(l, 5, 1, 3, 2)[1:])
 		closeStore(t, s)
-		for name, content := range older {
-			if reverted {
-				noError(t, vfs.WriteFileAtomic(fsys, name, content))
+		if c.crashed {
+			indexes := filesWithExt(fsys, l.dir, ".raftindex")
+			s, l = replicaOf(t, fsys, clk, Config{})
+			appendEntries(t, l, entriesFrom(l, 7, 1, 5, 1)[1:])
+			closeStore(t, s)
+			writeBack(t, fsys, indexes)
+		}
+		if c.reverted {
+			for name := range filesWithExt(fsys, path.Join("/data", journalDir), ".wal") {
+				noError(t, fsys.Remove(name))
 			}
+			writeBack(t, fsys, older)
 		}
 
 		s = openStore(t, testOptions(t, fsys, clk))
-		if err := s.logOf(testID(1)).Offline(); kafkaproto.IsCorrupt(err) != reverted {
-			t.Errorf("journal reverted: %v; offline: %v", reverted, err)
+		if err := s.logOf(testID(1)).Offline(); kafkaproto.IsCorrupt(err) != c.reverted {
+			t.Errorf("%+v: offline: %v", c, err)
 		}
 		closeStore(t, s)
 	}
 }
 
-// TestJournalWithoutTheLastTerm reverts the journal to before a term that has batches. If the replica is known to have
-// entered that term, they can be the remains of an interrupted truncation.
-func TestJournalWithoutTheLastTerm(t *testing.T) {
-	for _, entered := range []bool{false, true} {
+func writeBack(t *testing.T, fsys vfs.FS, files map[string][]byte) {
+	t.Helper()
+	for name, content := range files {
+		noError(t, vfs.WriteFileAtomic(fsys, name, content))
+	}
+}
+
+// TestJournalWithoutTheLastTerms reverts the journal to before two terms that have batches. If the replica is known to have
+// entered both, the batches can be the remains of an interrupted truncation.
+func TestJournalWithoutTheLastTerms(t *testing.T) {
+	for _, c := range []struct {
+		entered                        uint64
+		checkpoint, flipped, isCorrupt bool
+	}{
+		{entered: 1, isCorrupt: true},
+		{entered: 1, checkpoint: true, flipped: true, isCorrupt: true},
+		{entered: 2, checkpoint: true, isCorrupt: true},
+		{entered: 3, checkpoint: true},
+		{entered: 3, checkpoint: true, flipped: true},
+	} {
 		fsys, clk := vfs.Memory(), clock.NewManual(testStart)
 		s, l := replicaOf(t, fsys, clk, Config{})
 		appendEntries(t, l, entriesFrom(l, 1, 1, 0, 3))
-		if entered {
-			_, err := l.SaveHardState(journal.HardState{Term: 2})
-			noError(t, err)
-		}
+		_, err := l.SaveHardState(journal.HardState{Term: c.entered})
+		noError(t, err)
+		name, size := l.mu.active.Path(), l.mu.active.Size()
 		closeStore(t, s)
 		s, l = replicaOf(t, fsys, clk, Config{})
 		older := filesWithExt(fsys, path.Join("/data", journalDir), ".wal")
 
 		appendEntries(t, l, entriesFrom(l, 5, 2, 3, 2))
+		appendEntries(t, l, entriesFrom(l, 8, 3, 5, 2))
 		closeStore(t, s)
-		for name, content := range older {
-			noError(t, vfs.WriteFileAtomic(fsys, name, content))
+		writeBack(t, fsys, older)
+		if !c.checkpoint {
+			noError(t, fsys.Remove(path.Join(l.dir, "leader-epoch-checkpoint")))
 		}
 		before := filesWithExt(fsys, l.dir, ".log")
+		if c.flipped {
+			before[name][size+batch.HeaderSize] ^= 1
+			writeBack(t, fsys, before)
+		}
 
 		s = openStore(t, testOptions(t, fsys, clk))
-		err := s.logOf(testID(1)).Offline()
+		err = s.logOf(testID(1)).Offline()
 		isKept := maps.EqualFunc(before, filesWithExt(fsys, l.dir, ".log"), bytes.Equal)
-		if kafkaproto.IsCorrupt(err) == entered || isKept == entered {
-			t.Errorf("term entered: %v; offline: %v; batches kept: %v", entered, err, isKept)
+		if kafkaproto.IsCorrupt(err) != c.isCorrupt || isKept != c.isCorrupt {
+			t.Errorf("%+v: offline: %v; batches kept: %v", c, err, isKept)
 		}
 		closeStore(t, s)
 	}

@@ -31,8 +31,8 @@ func (r *replicated) stopIfDiverged(m *raftdata.Message, after *after) bool {
 
 // stopDiverged stops a replica whose log differs from its leader's, and keeps its files. The caller holds mu.
 func (r *replicated) stopDiverged(evidence error, after *after) {
-	cause := fmt.Errorf("%w; this replica is rebuilt from the leader, and its files are kept in a directory named *-lost "+
-		"(see `sluice docs operate/recover`)", evidence)
+	cause := fmt.Errorf("%w; this replica is rebuilt from the leader if a majority is intact, and its files are kept "+
+		"in a directory named *-lost (see `sluice docs operate/recover`)", evidence)
 	after.add(func() {
 		if err := r.p.log.MarkDiverged(cause); err != nil {
 			r.e.log.Error("failed to mark a replica that has diverged; it stays offline until a restart; check the disk",
