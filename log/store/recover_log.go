@@ -389,6 +389,10 @@ func (r *logRecovery) cut(i int, rec segment.Recovered) error {
 	if errors.Is(rec.Cause, errJournalTruncated) || errors.Is(rec.Cause, errUnknownTerm) {
 		return rec.Cause
 	}
+	// The cut removes the stored indexes. They prove nothing yet if a truncation may be unfinished.
+	if err := r.checkCounted(); err != nil && r.g.Trunc.Index == 0 {
+		return err
+	}
 	if err := r.checkTail(i, r.segs[i].NextOffset()); err != nil {
 		return err
 	}

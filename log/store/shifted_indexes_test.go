@@ -28,9 +28,11 @@ func TestOnlyTheShiftedReplicaGoesOffline(t *testing.T) {
 }
 
 // TestJournalWithoutTheEntryBeforeASegment reverts the journal to before a non-data entry that a new segment follows.
-// After a crash, that segment's indexes cover only its first batches.
+// After a crash, that segment's indexes cover only its first batches. The evidence must outlast a start.
 func TestJournalWithoutTheEntryBeforeASegment(t *testing.T) {
-	for _, c := range []struct{ reverted, crashed bool }{{}, {crashed: true}, {reverted: true}, {reverted: true, crashed: true}} {
+	for _, c := range []struct{ reverted, crashed, torn bool }{
+		{}, {crashed: true}, {reverted: true}, {reverted: true, crashed: true}, {reverted: true, crashed: true, torn: true},
+	} {
 		fsys, clk := vfs.Memory(), clock.NewManual(testStart)
 		s, l := replicaOf(t, fsys, clk, Config{})
 		appendEntries(t, l, entriesFrom(l, 1, 1, 0, 3))
@@ -43,11 +45,15 @@ func TestJournalWithoutTheEntryBeforeASegment(t *testing.T) {
 		appendEntries(t, l, entriesFrom(l, 5, 1, 3, 2)[1:])
 		closeStore(t, s)
 		if c.crashed {
-			indexes := filesWithExt(fsys, l.dir, ".raftindex")
+			left := filesWithExt(fsys, l.dir, ".raftindex")
 			s, l = replicaOf(t, fsys, clk, Config{})
 			appendEntries(t, l, entriesFrom(l, 7, 1, 5, 1)[1:])
+			active := l.mu.active.Path()
 			closeStore(t, s)
-			writeBack(t, fsys, indexes)
+			if content := must(vfs.ReadFile(fsys, active, 1<<20)); c.torn {
+				left[active] = content[:len(content)-5]
+			}
+			writeBack(t, fsys, left)
 		}
 		if c.reverted {
 			for name := range filesWithExt(fsys, path.Join("/data", journalDir), ".wal") {
@@ -56,11 +62,13 @@ func TestJournalWithoutTheEntryBeforeASegment(t *testing.T) {
 			writeBack(t, fsys, older)
 		}
 
-		s = openStore(t, testOptions(t, fsys, clk))
-		if err := s.logOf(testID(1)).Offline(); kafkaproto.IsCorrupt(err) != c.reverted {
-			t.Errorf("%+v: offline: %v", c, err)
+		for start := range 2 {
+			s = openStore(t, testOptions(t, fsys, clk))
+			if err := s.logOf(testID(1)).Offline(); kafkaproto.IsCorrupt(err) != c.reverted {
+				t.Errorf("%+v, start %d: offline: %v", c, start, err)
+			}
+			closeStore(t, s)
 		}
-		closeStore(t, s)
 	}
 }
 
