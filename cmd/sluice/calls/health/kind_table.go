@@ -184,7 +184,8 @@ var sections = []struct {
 			Cause:  "A mirror has made no progress for 15 s.",
 			Remedy: "Restore the source or the connection to it."},
 		{Name: "copy_behind", Severity: Warning, Readers: Administrators, Page: "backup-and-migration/standby",
-			Cause: "A [mirror](mirrors.md#finished-jobs) has kept finished jobs for a minute, or the [backup](object-storage.md#backups) for five " +
+			Cause: "A [mirror](mirrors.md#finished-jobs) has kept finished jobs for a minute and at least five polls, " +
+				"or the [backup](object-storage.md#backups) for five " +
 				"upload intervals and a minute, because other partitions are behind.",
 			Remedy: "Let the named partitions catch up."},
 		{Name: "block_not_copied", Severity: Error, Readers: Administrators, Page: "security/revocation",

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/host/barrier"
@@ -22,7 +23,7 @@ import (
 const (
 	// holdRounds cover the skips that no leader reports: those of a new copy, and those before a change of leader.
 	holdRounds = 4
-	// holdWarning is how long a value may wait before that is a problem.
+	// holdWarning is the least time that a value may wait before that is a problem.
 	holdWarning = time.Minute
 )
 
@@ -35,11 +36,23 @@ type groupPartition struct {
 type held struct {
 	positions barrier.Barrier[groupPartition, groupPosition]
 	starts    barrier.Barrier[kafkaproto.PartitionID, kafkaproto.Offset]
+	period    atomic.Int64 // the time between two offers, as a time.Duration
+}
+
+// notePoll lowers the period only gradually, because the values that wait have been through the last polls too.
+func (h *held) notePoll(took time.Duration) {
+	h.period.Store(max(int64(took+restAfter(took)), h.period.Load()/10*9))
+}
+
+// warnAfter allows for the rounds, which each take one period while the source is written to, even if nothing lags.
+func (h *held) warnAfter() time.Duration {
+	return max(holdWarning, (holdRounds+1)*time.Duration(h.period.Load()).Round(time.Second))
 }
 
 func (r *runner) heldProblems() []health.Problem {
 	now, subject, remedy := r.o.Clock.Steady(), "mirror "+r.name, "correct what sluice mirror status "+r.name+" shows, raise its throttle, or add disk space"
-	return health.Merge(append(r.held.positions.Problems(now, holdWarning, subject, remedy), r.held.starts.Problems(now, holdWarning, subject, remedy)...))
+	limit := r.held.warnAfter()
+	return health.Merge(append(r.held.positions.Problems(now, limit, subject, remedy), r.held.starts.Problems(now, limit, subject, remedy)...))
 }
 
 // readProgress compares the copy with the source. That includes the topics and partitions that are yet to be created here.

@@ -137,8 +137,11 @@ func (s *Service) startLocked(m *meta.Mirror) {
 	})
 	s.o.Tasks.Go(func(context.Context) {
 		r.repeat(ctx, &r.groupNotes, func(ctx context.Context, m *meta.Mirror) notes {
-			defer r.offerStarts(ctx, m) // after the positions, which should not fall behind a log start
-			return append(r.syncGroups(ctx, m, r.ledShards(), false), r.checkProducerIDs(ctx, m)...)
+			began := s.o.Clock.Steady()
+			found := append(r.syncGroups(ctx, m, r.ledShards(), false), r.checkProducerIDs(ctx, m)...)
+			r.offerStarts(ctx, m) // after the positions, which should not fall behind a log start
+			r.held.notePoll(s.o.Clock.Steady() - began)
+			return found
 		})
 	})
 }
@@ -154,8 +157,13 @@ func (r *runner) repeat(ctx context.Context, board *noteBoard, step func(context
 			}
 			cancel()
 		}
-		wait = min(max(syncInterval, syncRest*(r.o.Clock.Steady()-began)), maxSyncInterval)
+		wait = restAfter(r.o.Clock.Steady() - began)
 	}
+}
+
+// restAfter returns the pause that follows a poll of the source.
+func restAfter(took time.Duration) time.Duration {
+	return min(max(syncInterval, syncRest*took), maxSyncInterval)
 }
 
 func (s *Service) runner(name string) (*runner, error) {
