@@ -49,7 +49,7 @@ func (w *World) Run(steps int) {
 	}
 	w.check.bytes()
 	w.quiet()
-	if w.isDistant() { // A follower may not know of the last commit yet.
+	if w.isDistant() || w.unwell() != "" { // A follower may not know of the last commit yet.
 		w.settle(10 * time.Millisecond)
 	}
 	w.check.bytes()
