@@ -205,13 +205,16 @@ func leaders(resp kmsg.Response, topic string) string {
 // fetch reads partition 0 of a topic.
 func (w wire) fetch(s *site.Site, topic string, offset int64) kmsg.FetchResponseTopicPartition {
 	s.T.Helper()
+	return w.must(s, fetchRequest(topic, offset)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+}
+
+func fetchRequest(topic string, offset int64) *kmsg.FetchRequest {
 	part := kmsg.NewFetchRequestTopicPartition()
 	part.FetchOffset = offset
 	part.PartitionMaxBytes = 1 << 20
 
-	req := &kmsg.FetchRequest{
+	return &kmsg.FetchRequest{
 		Version: 11, ReplicaID: -1, SessionEpoch: -1, MinBytes: 1, MaxBytes: 1 << 20, MaxWaitMillis: 500,
 		Topics: []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}},
 	}
-	return w.must(s, req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 }

@@ -194,6 +194,9 @@ func (op *fetchOp) evaluate(final bool) bool {
 		return false
 	}
 	op.endLocked()
+	if op.dismiss() {
+		return true
+	}
 	op.respond(op.fc.filter(op.results))
 	return true
 }

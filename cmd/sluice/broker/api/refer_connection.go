@@ -16,6 +16,8 @@ type referredConn struct {
 	carriesRecords atomic.Bool  // The client has sent Produce, Fetch or ShareFetch.
 	misledUntil    atomic.Int64 // the steady time until which another write to a follower counts as a retry
 	kept           atomic.Bool  // The client inspects this broker, or would lose writes with acks=0.
+	greeted        atomic.Bool  // The client has sent ApiVersions. KafkaJS does so only on its first connection.
+	coordinated    atomic.Bool  // The client has sent FindCoordinator, Heartbeat or OffsetCommit.
 
 	mu    sync.Mutex
 	state referral.Connection
@@ -31,6 +33,10 @@ func (c *referredConn) note(r *Request) {
 		}
 	case *kmsg.FetchRequest, *kmsg.ShareFetchRequest:
 		c.carriesRecords.Store(true)
+	case *kmsg.ApiVersionsRequest:
+		c.greeted.Store(true)
+	case *kmsg.FindCoordinatorRequest, *kmsg.HeartbeatRequest, *kmsg.OffsetCommitRequest:
+		c.coordinated.Store(true)
 	case *kmsg.MetadataRequest:
 		if calls.Replicas.Has(&req.UnknownTags) {
 			c.kept.Store(true)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/broker/api/internal/referral"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -125,4 +126,26 @@ func (op *fetchOp) refer(res *fetchResult, t *Topic, err error) error {
 	res.referred = true
 	res.committed = false
 	return nil
+}
+
+// dismiss closes the connection of a KafkaJS consumer instead of rejecting a partition from which this broker is cut off,
+// and reports whether it did. The consumer then asks only the other brokers for metadata. After an error it could ask this one.
+func (op *fetchOp) dismiss() bool {
+	r := op.r
+	if r.Info().activity.referral.greeted.Load() || !r.referralClient().Is(referral.SkipsLeaderless) {
+		return false
+	}
+
+	cutOff := func(res fetchResult) bool {
+		return res.referred && res.code != 0 && op.b.cutOffFrom(res.topic.PartitionID(res.part.partition))
+	}
+	if !slices.ContainsFunc(op.results, cutOff) || !r.referable() {
+		return false
+	}
+
+	for i := range op.results {
+		op.results[i].release()
+	}
+	r.Close("")
+	return true
 }

@@ -121,7 +121,9 @@ func (op *metadataOp) facts(resp *kmsg.MetadataResponse, list *leaderList, leade
 	if m.Isolated {
 		controller := b.Controller.Leadership().Leader
 		m.Now = b.Clock.Steady()
-		m.CarriesRecords = r.Info().activity.referral.carriesRecords.Load()
+		conn := &r.Info().activity.referral
+		m.CarriesRecords = conn.carriesRecords.Load()
+		m.Coordinated = conn.coordinated.Load() && !conn.greeted.Load()
 		m.Referable = r.referable()
 		m.Survivor = b.Cluster.Survivor(b.Controller.Image().Brokers())
 		m.HearsController = controller >= 0 && b.hears(controller)

@@ -21,6 +21,7 @@ type Metadata struct {
 	Hurried   bool          // The broker has no memory for another waiting request.
 
 	CarriesRecords bool // The connection has carried Produce, Fetch or ShareFetch.
+	Coordinated    bool // It has carried a request to or for a coordinator, and no ApiVersions, so the client knows other brokers.
 	Referable      bool // The client can and may be sent to another broker.
 
 	Isolated        bool
@@ -157,6 +158,8 @@ func (m Metadata) refer(c *Connection) Decision {
 	insists := false
 	switch {
 	case inUse || usable || !m.Referable:
+	case m.Coordinated && !m.CarriesRecords && m.Client.Is(SkipsLeaderless):
+		return Decision{Action: Close}
 	case m.closeMayEndClient(c):
 		insists = c.insists(m.Now)
 	case c.Dismiss(m.Client, m.Now):

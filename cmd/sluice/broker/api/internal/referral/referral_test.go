@@ -184,6 +184,29 @@ func TestMetadataAtAnIsolatedBroker(t *testing.T) {
 	}
 }
 
+func TestKafkaJSConsumerKeepsItsMetadata(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*Metadata)
+		want   string
+	}{
+		{"a consumer", func(*Metadata) {}, "close"},
+		{"a client that may know no other broker", func(m *Metadata) { m.Coordinated = false }, "-1@-1"},
+		{"a transactional producer", func(m *Metadata) { m.CarriesRecords = true }, "-1@-1"},
+		{"the other brokers have stopped", func(m *Metadata) { m.Referable = false }, "-1@-1"},
+		{"version 5", func(m *Metadata) { m.Client = ClientOf(kmsg.Metadata, 5) }, "-1@-1"},
+		{"version 7", func(m *Metadata) { m.Client = ClientOf(kmsg.Metadata, 7) }, "-1@-1"},
+	} {
+		m := request(6, entry(isolated))
+		m.AllTopics, m.Coordinated = false, true
+		c.change(&m)
+
+		if got := text(m.Decide(&Connection{OpenedIsolated: true})); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
 func TestHints(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -21,6 +21,9 @@ const (
 	revisesHint
 	// KeepsReplica marks the version of KafkaJS. It stays at its preferred replica for five minutes, even if that is down.
 	KeepsReplica
+	// SkipsLeaderless marks the versions of KafkaJS. Its consumer skips a partition that has neither a leader nor an error,
+	// and asks again only after five minutes.
+	SkipsLeaderless
 )
 
 const newest = math.MaxInt16
@@ -31,14 +34,16 @@ var versions = []struct {
 	client   Client
 }{
 	{kmsg.Metadata, 0, 4, NeedsGuess | exitsOnClose},
-	{kmsg.Metadata, 5, 8, NeedsGuess},
+	{kmsg.Metadata, 5, 5, NeedsGuess},
+	{kmsg.Metadata, 6, 6, NeedsGuess | SkipsLeaderless},
+	{kmsg.Metadata, 7, 8, NeedsGuess},
 	{kmsg.Metadata, 9, 9, exitsOnClose},
 	{kmsg.Metadata, 12, newest, exitsOnClose},
 	{kmsg.FindCoordinator, 0, 2, NeedsGuess},
 	{kmsg.JoinGroup, 0, 5, NeedsGuess},
 	{kmsg.Produce, 0, 8, NeedsGuess},
 	{kmsg.Produce, 11, newest, revisesHint},
-	{kmsg.Fetch, 11, 11, KeepsReplica},
+	{kmsg.Fetch, 11, 11, KeepsReplica | SkipsLeaderless},
 	{kmsg.Fetch, 17, newest, revisesHint},
 }
 
