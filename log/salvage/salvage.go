@@ -58,6 +58,11 @@ type Copy struct {
 	HasCuts bool `json:"has_cuts,omitempty"`
 	// Runs are the ranges that can be read without a gap, in order. They include deleted records that are still on disk.
 	Runs []Range `json:"runs,omitempty"`
+	// Gaps are the offsets between two segments of a run. They may be lost segments, because an index that is missing or
+	// rebuilt looks like the cleaner's.
+	Gaps []Range `json:"gaps,omitempty"`
+	// Sparse means that the batches of a segment show compaction.
+	Sparse bool `json:"sparse,omitempty"`
 	// Terms come from the readable batches, and JournalTerms from the journal. Both are in order.
 	Terms        []TermRange `json:"terms,omitempty"`
 	JournalTerms []TermRange `json:"journal_terms,omitempty"`
@@ -88,6 +93,20 @@ type Copy struct {
 	Samples []Sample `json:"samples,omitempty"`
 }
 
+// RunsBetweenGaps returns the runs as they are if the records of the gaps are lost.
+func (c Copy) RunsBetweenGaps() (runs []Range) {
+	for _, r := range c.Runs {
+		for _, gap := range c.Gaps {
+			if r.Start <= gap.Start && gap.End <= r.End {
+				runs = append(runs, Range{r.Start, gap.Start})
+				r.Start = gap.End
+			}
+		}
+		runs = append(runs, r)
+	}
+	return runs
+}
+
 // Sample identifies a batch. Restored disks can use a term a second time, and only a batch tells the two apart.
 type Sample struct {
 	Offset kafkaproto.Offset `json:"offset"`
@@ -110,6 +129,8 @@ type Target struct {
 	// partition continues from its own directory and keeps its log start.
 	Source string
 	Start  kafkaproto.Offset
+	// GapsAreLost means that a run of the source ends at each of its Copy.Gaps.
+	GapsAreLost bool
 	// Rest names the directory that receives the other records of the source. If it is empty, the store draws a name.
 	Rest string
 	// Append is the bytes of batches to add at End, in the same atomic step.

@@ -91,6 +91,9 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 	if err != nil {
 		return keep, false, err
 	}
+	if to.GapsAreLost {
+		c.splitAtGaps()
+	}
 	keep.Start, keep.End = to.Start, to.End
 	if to.Source == "" {
 		keep.Start = max(keep.Start, c.KnownStart)

@@ -24,6 +24,15 @@ type inspected struct {
 	runStarts []filePosition
 }
 
+// splitAtGaps ends a run at each gap. The next one begins with the segment after it.
+func (c *inspected) splitAtGaps() {
+	for _, gap := range c.Gaps {
+		c.runStarts = append(c.runStarts, filePosition{segment: gap.End, offset: gap.End})
+	}
+	slices.SortStableFunc(c.runStarts, func(a, b filePosition) int { return cmp.Compare(a.offset, b.offset) })
+	c.Runs = c.RunsBetweenGaps()
+}
+
 // Partitions lists the partitions that have a log or whose directory is missing, in no particular order.
 func (s *Store) Partitions() []kafkaproto.PartitionID {
 	s.mu.Lock()
@@ -153,6 +162,7 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 		c.Remote = marker.record().Pointer
 	}
 	c.Runs, c.runStarts, c.Terms, c.Rejected = scan.runs, scan.runStarts, scan.terms, scan.rejected
+	c.Gaps, c.Sparse = scan.gaps, scan.wasSparse
 	if c.Remote.State == bucket.Tiered {
 		c.Samples = slices.DeleteFunc(scan.samples, func(s salvage.Sample) bool { return s.Offset < c.Remote.End })
 	}

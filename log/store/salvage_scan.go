@@ -40,6 +40,9 @@ type copyScan struct {
 	problems  []scanProblem
 	holes     int // how many of the problems are gaps between segments
 
+	gaps      []salvage.Range // between the segments of a run
+	wasSparse bool            // A segment lacks offsets before its last batch ends.
+
 	inRun bool
 	end   kafkaproto.Offset // no later batch may begin below it
 	size  int64             // of the previous segment
@@ -65,6 +68,8 @@ func (c *copyScan) run() error {
 				c.holes++
 			} else if err != nil {
 				return err
+			} else {
+				c.gaps = append(c.gaps, salvage.Range{Start: c.end, End: base})
 			}
 		}
 		c.extend(filePosition{base, 0, base}, base)
@@ -245,6 +250,8 @@ func (c *copyScan) headerAt(i int, pos int64) (batch.Header, bool) {
 }
 
 func (c *copyScan) accept(b batch.Batch, at filePosition) {
+	skips := c.inRun && b.BaseOffset() > c.end
+	c.wasSparse = c.wasSparse || skips || b.BaseOffset()+kafkaproto.Offset(b.Count()) < b.NextOffset()
 	c.extend(at, b.NextOffset())
 	c.batchEnd = b.NextOffset()
 	if term := termOf(b.Header()); len(c.terms) == 0 || term > c.lastTerm() {

@@ -356,6 +356,7 @@ func TestRareDamage(t *testing.T) {
 		"only one good batch follows such an epoch":                     {1799518566},
 		"a sealed segment has a corrupt epoch, and the journal is lost": {1799533390},
 		"corruption looks like a torn tail to a truncated journal":      {1799532852, 1799533073},
+		"nothing attributes the gap of a lost segment to the cleaner":   {1800101636},
 	} {
 		for _, seed := range seeds {
 			t.Run(name, func(t *testing.T) { recoverDamagedCopies(t, seed) })

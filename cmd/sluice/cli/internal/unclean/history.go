@@ -17,6 +17,8 @@ type candidate struct {
 	broker kafkaproto.NodeID
 	// inUse is false for a directory that was set aside.
 	inUse bool
+	// gapsAreLost means that Runs end at the Gaps.
+	gapsAreLost bool
 	// valid is the offset from which a later leader has replaced the copy's records, or noLimit.
 	valid kafkaproto.Offset
 	// contradicts means that the bucket has other records from valid on.

@@ -60,6 +60,9 @@ func (p *Plan) candidates(a assignment) []*candidate {
 			copies = append(copies, &candidate{Copy: c, broker: broker})
 		}
 	}
+	for _, c := range copies {
+		c.judgeGaps(a)
+	}
 	rank(copies)
 	return copies
 }
@@ -228,6 +231,7 @@ func (p *Plan) step(a assignment) Step {
 	}
 	s.Broker, s.Directory, s.Start, s.End, s.Note = chosen.broker, chosen.Directory, kept.Start, kept.End, chosen.Problem
 	s.target = salvage.Target{ID: a.ID, TP: a.name(), Term: term + salvage.TermGap, Source: chosen.Directory, Start: kept.Start, End: kept.End}
+	s.target.GapsAreLost = chosen.gapsAreLost
 	if r, assigned := a.State.ReplicaOn(s.Broker); !assigned {
 		s.target.Replica, s.nextReplica = s.nextReplica, s.nextReplica+1
 	} else if p.newest.Member {
@@ -252,6 +256,7 @@ func (p *Plan) setAside(s *Step, copies []*candidate, chosen *candidate) {
 		// Such a directory would keep the next replica from opening.
 		inTheWay := c.Directory != "" && (c.inUse && c.Directory != s.Partition || !c.inUse && c.Directory == s.Partition)
 		listed := inTheWay || c.HasCuts && len(s.Lost) > 0 // the truncated bytes may have lost records
+		listed = listed || c.fillsGap(chosen, kept)
 		switch {
 		case c == chosen:
 			out.Directory = lostName(s, c, len(copies))

@@ -19,7 +19,8 @@ import (
 
 const (
 	// surveyVersion 1 has no runs, terms or other directories. Its readers would compute another plan, so they reject version 2.
-	surveyVersion  = 2
+	// That has no gaps, and its readers reject version 3 for the same reason.
+	surveyVersion  = 3
 	maxSurveyBytes = 256 << 20
 )
 
@@ -62,6 +63,8 @@ type assignment struct {
 	State meta.Partition         `json:"state"`
 	// Tiered is remote.storage.enable.
 	Tiered bool `json:"tiered,omitempty"`
+	// Uncompacted means that no broker's settings compact the topic.
+	Uncompacted bool `json:"uncompacted,omitempty"`
 }
 
 func (a assignment) name() kafkaproto.TopicPartition {
@@ -127,9 +130,10 @@ func (s *Survey) setImage(img *meta.Image) {
 		}
 	}
 	for t := range img.Topics() {
+		uncompacted := !img.MayCompact(t)
 		for n, p := range t.Partitions {
 			s.Assignments = append(s.Assignments, assignment{kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}, t.Name, p,
-				t.Config[config.RemoteEnableKey] == "true"})
+				t.Config[config.RemoteEnableKey] == "true", uncompacted})
 		}
 	}
 }
