@@ -151,12 +151,12 @@ func (d *Directory) withName(err error) error {
 }
 
 // keepCopies gives the local copies that have records of their own a name under which no broker removes them.
-// early selects the steps in which another broker raises the log start. Their copies must be kept before it does, because
-// after a crash a new plan would take their first records for deleted ones.
+// early selects the steps in which another broker raises the log start or keeps doubted gaps. Their copies must be kept
+// before it does, because after a crash a new plan would take those records for deleted or compacted ones.
 func (d *Directory) keepCopies(p *Plan, early bool) []action {
 	var actions []action
 	for _, step := range p.Steps {
-		if early != (step.Broker != d.Survey.Broker && step.Start > step.KnownStart) {
+		if early != (step.Broker != d.Survey.Broker && (step.Start > step.KnownStart || step.hidesGaps)) {
 			continue
 		}
 		for _, kept := range step.SetAside {

@@ -44,6 +44,7 @@ type world struct {
 	*testing.T
 	// hasTruncatedJournal means that a recovery point may be too low. Corruption above it looks like a power loss.
 	hasTruncatedJournal bool
+	isCompacted         bool // by the topic's settings
 
 	rand      *rand.Rand
 	versions  []version
@@ -201,6 +202,7 @@ func (w *world) plan(disks map[kafkaproto.NodeID]vfs.FS) (*Plan, []*Directory) {
 		d := &Directory{Survey: surveyOf(broker, salvage.Copy{}), fs: disks[broker], dir: dataDir}
 		delete(d.Survey.Copies, testID.String())
 		d.Survey.Member, d.Survey.Level = false, feature.Newest()
+		d.Survey.Assignments[0].Uncompacted = !w.isCompacted
 		for i := range 3 {
 			d.Survey.Assignments[0].State.Replicas[i].Lost = true
 		}

@@ -56,6 +56,7 @@ func (w *world) batchBeforeGap() batch.Batch {
 // diskWithGap has a set-aside copy with a record of epoch 1 at offset 0, and a gap of compaction up to 6.
 func (w *world) diskWithGap() *vfs.PowerFS {
 	const dir = "t-0.0123456789abcdef0123456789abcdef-damaged"
+	w.isCompacted = true
 	disk := w.disk(nil)
 	w.withLog(disk, func(*store.Log) {})
 	f := w.read(disk, "")

@@ -13,18 +13,16 @@ func (c *candidate) judgeGaps(a assignment) {
 	}
 }
 
-// fillsGap reports whether a copy may have records in a doubted gap that the chosen copy keeps as compacted.
-func (c *candidate) fillsGap(chosen *candidate, kept salvage.Range) bool {
+// withinGaps returns the offsets that a copy may hold in the doubted gaps which the chosen copy keeps as compacted.
+func (c *candidate) withinGaps(chosen *candidate, kept salvage.Range) (held []salvage.Range) {
 	if c == chosen || !chosen.doubtsGaps() {
-		return false
+		return nil
 	}
 
 	for _, r := range c.RunsBetweenGaps() {
 		for _, gap := range chosen.Gaps {
-			if r.Within(gap.Start, gap.End).Within(kept.Start, kept.End).Len() > 0 {
-				return true
-			}
+			held = append(held, nonEmpty(r.Within(gap.Start, gap.End).Within(kept.Start, min(kept.End, c.valid)))...)
 		}
 	}
-	return false
+	return held
 }

@@ -64,6 +64,7 @@ type Step struct {
 	split       *bucket.Manifest  // whose split transactions to abort
 	passed      *bucket.Manifest  // whose crossing transactions may lack their markers in the chosen copy
 	replaced    kafkaproto.Offset // from which a later leader has replaced the kept run, or 0
+	hidesGaps   bool              // Other copies may fill gaps of the chosen one, which seems intact afterwards.
 	target      salvage.Target
 	nextReplica uint64
 	replicas    []meta.Replica

@@ -25,7 +25,7 @@ func surveyOf(broker kafkaproto.NodeID, c salvage.Copy) *Survey {
 	return &Survey{
 		Version: surveyVersion, Broker: broker, Directory: brokers[broker], Member: true, Brokers: brokers,
 		Copies: map[string]salvage.Copy{metadata.String(): {Term: 1, LastTerm: 1, End: 9}, id.String(): c},
-		Assignments: []assignment{{ID: id, Topic: "t", Uncompacted: true, State: meta.Partition{
+		Assignments: []assignment{{ID: id, Topic: "t", State: meta.Partition{
 			Replicas: []meta.Replica{{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}}, NextReplica: 4, First: 3, Version: 1,
 		}}},
 	}

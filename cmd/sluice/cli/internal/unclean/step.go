@@ -253,10 +253,13 @@ func (p *Plan) setAside(s *Step, copies []*candidate, chosen *candidate) {
 		if kept.Len() == 0 && len(out.Offsets) > 0 && out.Offsets[0].Start < s.KnownStart {
 			s.Note = fmt.Sprintf("the records below %d were deleted; --rewind %s brings them back", s.KnownStart, s.Partition)
 		}
+		if held := c.withinGaps(chosen, kept); len(held) > 0 {
+			out.Offsets, s.hidesGaps = append(out.Offsets, held...), true
+			slices.SortFunc(out.Offsets, func(a, b salvage.Range) int { return cmp.Compare(a.Start, b.Start) })
+		}
 		// Such a directory would keep the next replica from opening.
 		inTheWay := c.Directory != "" && (c.inUse && c.Directory != s.Partition || !c.inUse && c.Directory == s.Partition)
 		listed := inTheWay || c.HasCuts && len(s.Lost) > 0 // the truncated bytes may have lost records
-		listed = listed || c.fillsGap(chosen, kept)
 		switch {
 		case c == chosen:
 			out.Directory = lostName(s, c, len(copies))
