@@ -10,8 +10,6 @@ import (
 
 func TestRecoveryFindsALostSegment(t *testing.T) { bubble.Test(t, checkLostSegment) }
 
-func TestRecoveryFindsALostSegmentOnBinary(t *testing.T) { checkLostSegment(t) }
-
 // checkLostSegment removes the offsets 10 to 19 and all that tells them from a gap of compaction, except the topic's settings.
 func checkLostSegment(t *testing.T) {
 	s := newSite(t, 3)
