@@ -150,6 +150,11 @@ type departed struct {
 	directory string
 }
 
+// HasRegistered reports whether a node with this id is or was registered.
+func (i *Image) HasRegistered(id kafkaproto.NodeID) bool {
+	return i.Node(id) != nil || slices.ContainsFunc(i.departed, func(d departed) bool { return d.id == id })
+}
+
 // Node finds a registered broker; nil when there is none.
 func (i *Image) Node(id kafkaproto.NodeID) *Node {
 	at, ok := i.nodeAt(id)

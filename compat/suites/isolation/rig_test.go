@@ -166,7 +166,7 @@ func (w wire) request(req kmsg.Request) (kmsg.Response, error) {
 	}
 
 	header := 4
-	if req.IsFlexible() {
+	if req.IsFlexible() && req.Key() != int16(kmsg.ApiVersions) {
 		header++
 	}
 	resp := req.ResponseKind()

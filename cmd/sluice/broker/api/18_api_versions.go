@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
@@ -65,10 +66,17 @@ func (b *Broker) wrongCluster(req *kmsg.ApiVersionsRequest) int16 {
 		return kerr.InvalidRequest.Code
 	case !hasCluster:
 		return 0
-	case *req.ClusterID != b.ClusterID || req.NodeID != int32(b.NodeID):
+	case *req.ClusterID != b.ClusterID || (req.NodeID != int32(b.NodeID) && !b.standsIn(req)):
 		return kerr.RebootstrapRequired.Code
 	}
 	return 0
+}
+
+// standsIn reports whether a Java client that expects a lost broker at this address is served, as older clients are.
+// At REBOOTSTRAP_REQUIRED, version 4.4 can discard its other responses, and a transactional producer then waits forever.
+func (b *Broker) standsIn(req *kmsg.ApiVersionsRequest) bool {
+	expected := kafkaproto.NodeID(req.NodeID)
+	return req.ClientSoftwareName == "apache-kafka-java" && b.Controller.Image().HasRegistered(expected) && !b.up(expected)
 }
 
 // features lists supported and finalized features (KIP-584).
