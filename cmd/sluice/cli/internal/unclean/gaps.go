@@ -19,9 +19,10 @@ func (c *candidate) withinGaps(chosen *candidate, kept salvage.Range) (held []sa
 		return nil
 	}
 
+	kept = c.shared(chosen, kept) // beyond lists the rest.
 	for _, r := range c.RunsBetweenGaps() {
 		for _, gap := range chosen.Gaps {
-			held = append(held, nonEmpty(r.Within(gap.Start, gap.End).Within(kept.Start, min(kept.End, c.valid)))...)
+			held = append(held, nonEmpty(r.Within(gap.Start, gap.End).Within(kept.Start, kept.End))...)
 		}
 	}
 	return held

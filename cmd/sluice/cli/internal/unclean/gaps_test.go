@@ -92,3 +92,23 @@ func TestRerunKeepsACopyThatFillsAGap(t *testing.T) {
 		}
 	}
 }
+
+// TestRewindKeepsOnlyTheSameHistoryForAGap returns to a copy of term 1 with a gap, which term 2 has replaced from offset 5.
+func TestRewindKeepsOnlyTheSameHistoryForAGap(t *testing.T) {
+	old := func(end kafkaproto.Offset) *candidate {
+		run := salvage.Range{End: end}
+		return &candidate{Copy: salvage.Copy{Runs: []salvage.Range{run}, Terms: []salvage.TermRange{{Range: run, Term: 1}}}}
+	}
+	chosen, same, newer := old(40), old(25), old(25)
+	chosen.Gaps = []salvage.Range{{Start: 10, End: 20}}
+	newer.Terms = []salvage.TermRange{{Range: salvage.Range{End: 5}, Term: 1}, {Range: salvage.Range{Start: 5, End: 25}, Term: 2}}
+	rank([]*candidate{chosen, same, newer})
+
+	kept := salvage.Range{End: 40}
+	if got := same.withinGaps(chosen, kept); !slices.Equal(got, chosen.Gaps) {
+		t.Errorf("a copy of the same history fills %v, want %v", got, chosen.Gaps)
+	}
+	if got := newer.withinGaps(chosen, kept); len(got) > 0 {
+		t.Errorf("a copy of another history fills %v", got)
+	}
+}

@@ -83,8 +83,8 @@ func divergence(terms, history []salvage.TermRange) kafkaproto.Offset {
 	return first
 }
 
-// beyond returns the offsets from start on that a copy holds and a kept range of the chosen copy does not.
-func (c *candidate) beyond(chosen *candidate, kept salvage.Range, start kafkaproto.Offset) []salvage.Range {
+// shared returns the part of a kept range in which a copy has the history of the chosen one.
+func (c *candidate) shared(chosen *candidate, kept salvage.Range) salvage.Range {
 	if c.contradicts {
 		kept = kept.Within(0, c.valid)
 	}
@@ -94,6 +94,12 @@ func (c *candidate) beyond(chosen *candidate, kept salvage.Range, start kafkapro
 			kept = kept.Within(0, c.valid)
 		}
 	}
+	return kept
+}
+
+// beyond returns the offsets from start on that a copy holds and a kept range of the chosen copy does not.
+func (c *candidate) beyond(chosen *candidate, kept salvage.Range, start kafkaproto.Offset) []salvage.Range {
+	kept = c.shared(chosen, kept)
 	var out []salvage.Range
 	for _, r := range c.Runs {
 		if r = r.Within(start, noLimit); r.Within(kept.Start, kept.End).Len() == 0 {

@@ -74,7 +74,7 @@ type Step struct {
 type SetAside struct {
 	Broker    kafkaproto.NodeID `json:"broker"`
 	Directory string            `json:"directory"`
-	// Offsets are those that only such directories hold.
+	// Offsets are those that only such directories may hold. Compaction may have removed their records.
 	Offsets []salvage.Range `json:"offsets,omitempty"`
 
 	from *salvage.Copy // the directory to rename, if any
