@@ -10,7 +10,6 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/calls/uses"
 	"github.com/sluicelog/sluice/controller/meta"
-	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
@@ -40,7 +39,7 @@ func (b *Broker) apiVersions(r *Request) {
 		info.activity.softwareVersion.CompareAndSwap(nil, new(strings.TrimSuffix(info.SoftwareVersion, uses.SearchSuffix)))
 	}
 	if r.Version >= 5 {
-		if code := b.wrongCluster(req); code != 0 {
+		if code := b.wrongCluster(r, req); code != 0 {
 			resp.ErrorCode = code
 			r.Respond(resp)
 			return
@@ -59,24 +58,17 @@ func (b *Broker) apiVersions(r *Request) {
 
 // wrongCluster compares the cluster and node that a client expects with ours: both or neither
 // must be given.
-func (b *Broker) wrongCluster(req *kmsg.ApiVersionsRequest) int16 {
+func (b *Broker) wrongCluster(r *Request, req *kmsg.ApiVersionsRequest) int16 {
 	hasCluster, hasNode := req.ClusterID != nil, req.NodeID != -1
 	switch {
 	case hasCluster != hasNode:
 		return kerr.InvalidRequest.Code
 	case !hasCluster:
 		return 0
-	case *req.ClusterID != b.ClusterID || (req.NodeID != int32(b.NodeID) && !b.standsIn(req)):
+	case *req.ClusterID != b.ClusterID || (req.NodeID != int32(b.NodeID) && !r.standIn(req)):
 		return kerr.RebootstrapRequired.Code
 	}
 	return 0
-}
-
-// standsIn reports whether a Java client that expects a lost broker at this address is served, as older clients are.
-// At REBOOTSTRAP_REQUIRED, version 4.4 can discard its other responses, and a transactional producer then waits forever.
-func (b *Broker) standsIn(req *kmsg.ApiVersionsRequest) bool {
-	expected := kafkaproto.NodeID(req.NodeID)
-	return req.ClientSoftwareName == "apache-kafka-java" && b.Controller.Image().HasRegistered(expected) && !b.up(expected)
 }
 
 // features lists supported and finalized features (KIP-584).

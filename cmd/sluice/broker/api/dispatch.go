@@ -120,6 +120,10 @@ func (b *Broker) Serve(sr *server.Request) {
 		b.refuse(r, fmt.Sprintf("cannot decode %s version %d: %v", row.Name, h.version, err))
 		return
 	}
+	if r.outlastsAbsence() {
+		r.Close("")
+		return
+	}
 	if !row.keeps && !r.tagged {
 		sr.Recycle()
 	}

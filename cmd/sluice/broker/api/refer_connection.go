@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/broker/api/internal/referral"
 	"github.com/sluicelog/sluice/cmd/sluice/calls"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // referredConn is the state of one connection to a broker that may have to refer its client.
@@ -18,6 +19,8 @@ type referredConn struct {
 	kept           atomic.Bool  // The client inspects this broker, or would lose writes with acks=0.
 	greeted        atomic.Bool  // The client has sent ApiVersions. KafkaJS does so only on its first connection.
 	coordinated    atomic.Bool  // The client has sent FindCoordinator, Heartbeat or OffsetCommit.
+
+	standsFor atomic.Pointer[kafkaproto.NodeID] // the absent broker that the client takes this one for
 
 	mu    sync.Mutex
 	state referral.Connection
