@@ -93,6 +93,9 @@ func (c *checker) log(p Place, log []Entry) {
 		if w := c.sent[e.ID]; w.End != 0 && w.Offset != e.Offset {
 			c.fail("moved", p, "%v lies at %d and was acknowledged at %d", e.ID, e.Offset, w.Offset)
 		}
+		if c.sent[e.ID].txn.Asked == 0 {
+			continue // It is an aborted read already, and its writer may have continued under another transactional id.
+		}
 		if before, ok := last[e.Writer]; ok && (e.Txn < before.Txn || e.Txn == before.Txn && e.Index < before.Index) {
 			c.fail("reordered", p, "%v at %d lies behind %v", e.ID, e.Offset, before)
 		}
