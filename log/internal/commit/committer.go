@@ -259,7 +259,8 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 
 	var early time.Duration // in commits of the write-ahead log
 	prepared := members[:0]
-	for _, m := range members {
+	for i, m := range members {
+		c.held += c.o.WAL.AwaitSpace(len(members) - i)
 		took, err := c.o.WAL.MakeSpace()
 		if err != nil {
 			return c.o.Fail(fmt.Errorf("sync: %w", err))

@@ -28,6 +28,7 @@ const (
 // allowance is how full the active file may get at the present stage of a checkpoint.
 type allowance struct {
 	percent atomic.Int64 // 0 for no limit
+	left    atomic.Int64 // the segments whose sync has not begun
 	changed chan struct{}
 }
 
@@ -57,6 +58,51 @@ func (l *Log) AwaitCheckpoint() time.Duration {
 		}
 	}
 	return l.o.Clock.Steady() - began
+}
+
+// AwaitSpace precedes MakeSpace, with the number of appends that the round still has to add. If they would overflow, it waits
+// for a bounded checkpoint that is about to free the other file, and returns for how long. It gives up after maxHold without progress.
+func (l *Log) AwaitSpace(appends int) time.Duration {
+	if !l.paysToWait(appends) {
+		return 0
+	}
+
+	began := l.o.Clock.Steady()
+	for l.paysToWait(appends) {
+		if !l.awaitProgress() {
+			l.round.gaveUp = true
+		}
+	}
+	return l.o.Clock.Steady() - began
+}
+
+// paysToWait reports whether the checkpoint ends before the syncs of so many appends would, which get half of the disk meanwhile.
+func (l *Log) paysToWait(appends int) bool {
+	if !l.round.tight.Load() || l.round.gaveUp || l.allowed.percent.Load() == 0 || l.allowed.left.Load() > 2*int64(appends) {
+		return false
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.mu.active
+	if f == nil || l.mu.standby != nil || f.used()+l.frameSizeLocked(MaxEntry) <= f.capacity() {
+		return false
+	}
+
+	f.full = true // The checkpoint then takes no more pauses.
+	l.load.observe(f)
+	return true
+}
+
+func (l *Log) awaitProgress() bool {
+	late := make(chan struct{})
+	defer l.o.Clock.AfterFunc(maxHold, func() { close(late) }).Stop()
+	select {
+	case <-l.allowed.changed:
+		return true
+	case <-late:
+		return false
+	}
 }
 
 func (l *Log) isAhead() bool {
@@ -110,6 +156,7 @@ func (l *Log) syncBounded(segments []Segment, s schedule) error {
 	syncs.SetLimit(SyncDepth)
 	next := 0
 	for ; next < len(segments) && l.urgent.Load() == 0 && ctx.Err() == nil; next++ {
+		l.allowed.left.Store(int64(len(segments) - next))
 		l.allowed.set(from + (lastPercent-from)*int64(next+1)/int64(len(segments)))
 		if next%SyncDepth == 0 {
 			l.awaitTurn(s, next, len(segments))

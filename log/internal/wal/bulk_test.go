@@ -160,15 +160,18 @@ func (d *slowDisk) StartWriteback() error {
 }
 
 // round commits 512 KiB as the committer does, and syncs the segments that overflow.
-func (d *slowDisk) round(l *Log, number int) error {
+func (d *slowDisk) round(l *Log, number int) error { return d.roundOf(l, number, roundEntries) }
+
+func (d *slowDisk) roundOf(l *Log, number, entries int) error {
 	l.AwaitCheckpoint()
 
 	operations := 2
-	for i := range roundEntries {
+	for i := range entries {
+		l.AwaitSpace(entries - i)
 		if _, err := l.MakeSpace(); err != nil {
 			return err
 		}
-		if !l.Add(bulkEntry(number*roundEntries+i), d) {
+		if !l.Add(bulkEntry(number*entries+i), d) {
 			operations++
 		}
 	}
@@ -210,6 +213,48 @@ func TestBulkLoadOnFewOperationsKeepsRoundsShort(t *testing.T) {
 			t.Errorf("%d overflows, and a round of %v", overflows, longest)
 		}
 	})
+}
+
+// A checkpoint of bulkSegments takes two seconds, in which such rounds fill the other file despite AwaitCheckpoint.
+func TestWideRoundsDoNotOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d slowDisk
+		l := d.start(t, 2*heavySize)
+		before := l.Stats().Overflows
+		for i := 1; l.Stats().Checkpoints < 3; i++ {
+			check(t, d.roundOf(l, i, 250))
+		}
+
+		if overflows := l.Stats().Overflows - before; overflows > 0 {
+			t.Errorf("%d overflows", overflows)
+		}
+	})
+}
+
+func TestWaitForSpaceIsNoLongerThanAnOverflow(t *testing.T) {
+	for name, c := range map[string]struct {
+		appends     int
+		stall       time.Duration
+		least, most time.Duration
+	}{
+		"many appends":   {appends: bulkSegments / 2, least: time.Second, most: 2100 * time.Millisecond},
+		"few appends":    {appends: bulkSegments / 4},
+		"a stalled disk": {appends: bulkSegments / 2, stall: time.Minute, least: maxHold, most: maxHold + 100*time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var d slowDisk
+			l := d.start(t, 2*heavySize)
+			for i := 0; l.Add(bulkEntry(i), &d); i++ { // This fills both files, and takes no time.
+				must(l.MakeSpace())
+			}
+			synctest.Wait()
+			d.submit(int(300 * c.stall.Seconds()))
+
+			if waited := l.AwaitSpace(c.appends) + l.AwaitSpace(c.appends); waited < c.least || waited > c.most {
+				t.Errorf("%s: waited for %v, want %v to %v", name, waited, c.least, c.most)
+			}
+		})
+	}
 }
 
 func TestScarceOperationsEnlargeTheFiles(t *testing.T) {

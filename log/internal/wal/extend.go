@@ -19,10 +19,15 @@ func (f *file) capacity() int64 { return max(f.size, f.limit) }
 type roundState struct {
 	begun atomic.Bool // since the last Add
 	tight atomic.Bool // a bulk load's next entry may not fit
+
+	gaveUp bool // AwaitSpace has timed out in this round; only the goroutine of the rounds uses it
 }
 
 // BeginRound precedes the entries of a commit round.
-func (l *Log) BeginRound() { l.round.begun.Store(true) }
+func (l *Log) BeginRound() {
+	l.round.begun.Store(true)
+	l.round.gaveUp = false
+}
 
 // noteDemandLocked precedes the addition of an entry of n bytes. Under a bulk load it lets commits extend the active file,
 // which needs neither a checkpoint nor zeros.

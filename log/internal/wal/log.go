@@ -94,7 +94,7 @@ type Rounds struct {
 	Time  time.Duration
 	// These count the rounds that have made appends durable, by their route.
 	ViaWAL, ViaSegments, ViaBoth int64
-	// CheckpointWait is the time in AwaitCheckpoint, which Time omits.
+	// CheckpointWait is the time in AwaitCheckpoint and AwaitSpace, which Time omits.
 	CheckpointWait time.Duration
 }
 
