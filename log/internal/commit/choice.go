@@ -11,6 +11,8 @@ const (
 	minPatience, maxPatience = 4, 240
 	// A trial wins if it costs at most this fraction of the path in use.
 	winningRatio = 0.9
+	// A trial loses, whatever its cost, below this fraction of the rate of the path in use.
+	leastRateRatio = 0.5
 	// patiencePerLoss spaces out trials that lose by much, so that they add about 1 % to the cost.
 	patiencePerLoss = 200
 )
@@ -24,7 +26,7 @@ const (
 )
 
 // choice selects the cheaper route by measurement. The cost is the time that the average byte waits for its sync.
-// With clients that wait, a lower cost is also a higher rate.
+// With clients that wait, a lower cost is also a higher rate, unless admission has made the rounds smaller.
 //
 // Light loads always use the write-ahead log. Under a heavy load the other route gets a trial of two windows now and
 // then. The first window after a change does not count, because it pays for what the previous route left behind.
@@ -37,6 +39,7 @@ type choice struct {
 
 	chosen   route
 	cost     float64 // moving average of the chosen route; 0 if unknown
+	rate     float64 // likewise, in bytes per second
 	lostAt   float64 // the cost of the last trial, if it lost; otherwise 0
 	stale    int     // windows in a row against which that trial would have won
 	trial    bool
@@ -53,7 +56,7 @@ func (c *choice) observe(now time.Duration, bytes int64, took time.Duration) rou
 	c.rounds++
 	c.byteSeconds += float64(bytes) * took.Seconds()
 	if now-c.start >= costWindow {
-		c.endWindow()
+		c.endWindow(float64(c.bytes) / (now - c.start).Seconds())
 		c.start, c.bytes, c.rounds, c.byteSeconds = now, 0, 0, 0
 	}
 	if c.trial && c.probe.segments == 0 {
@@ -68,7 +71,7 @@ func (c *choice) observeDisk(narrow bool) { c.narrow = narrow || c.narrow && c.c
 // restart returns to the write-ahead log, and forgets what was measured.
 func (c *choice) restart(now time.Duration) { *c = choice{start: now, settling: true} }
 
-func (c *choice) endWindow() {
+func (c *choice) endWindow(rate float64) {
 	heavy := int64(heavyRoundBytes)
 	if c.narrow {
 		heavy = largeRoundBytes
@@ -81,12 +84,13 @@ func (c *choice) endWindow() {
 	case c.settling:
 		c.settling = false
 	case c.trial:
-		c.endTrial(cost)
+		c.endTrial(cost, rate)
 	default:
 		if c.cost == 0 {
-			c.cost = cost
+			c.cost, c.rate = cost, rate
 		}
 		c.cost += (cost - c.cost) / 4
+		c.rate += (rate - c.rate) / 4
 		c.windows++
 		c.reviewLoss(cost)
 		c.trial = c.cost > 0 && (c.windows >= max(c.patience[c.chosen], minPatience) || c.stale >= minPatience)
@@ -118,14 +122,18 @@ func (c *choice) wins(other, chosen float64) bool {
 
 // endTrial trusts a win of the write-ahead log only briefly, because a trial may end before its first checkpoint.
 // For the same reason, the trials from the other route grow rarer whether they win or not.
-func (c *choice) endTrial(cost float64) {
+func (c *choice) endTrial(cost, rate float64) {
+	if c.wins(cost, c.cost) && rate < leastRateRatio*c.rate {
+		cost = c.cost / leastRateRatio
+	}
+
 	ratio, patience := cost/c.cost, &c.patience[c.chosen]
 	*patience = int(min(max(2*float64(max(*patience, minPatience)), patiencePerLoss*(ratio-1)), maxPatience))
 	c.trial, c.windows = false, 0
 	c.widest = 0
 	c.lostAt, c.stale = cost, 0
 	if c.settling = !c.wins(cost, c.cost); !c.settling {
-		c.chosen, c.cost, c.patience[viaWAL] = 1-c.chosen, cost, 0
+		c.chosen, c.cost, c.rate, c.patience[viaWAL] = 1-c.chosen, cost, rate, 0
 		c.lostAt = 0
 	}
 }

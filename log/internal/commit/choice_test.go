@@ -56,6 +56,26 @@ func TestChoiceFindsTheCheaperRoute(t *testing.T) {
 	}
 }
 
+// Admission shrinks the rounds of a slow route until they are short, so a lower cost can come with a far lower rate.
+func TestChoiceRejectsShorterRoundsAtLessThanHalfTheRate(t *testing.T) {
+	took := [...]time.Duration{viaWAL: 250 * time.Millisecond, viaSegments: 125 * time.Millisecond}
+	for segmentBytes, want := range map[int64]route{600 << 10: viaWAL, 1200 << 10: viaSegments} {
+		bytes := [...]int64{viaWAL: 4 << 20, viaSegments: segmentBytes}
+
+		var c choice
+		var spent [2]time.Duration
+		for r, now := viaWAL, time.Duration(0); now < time.Minute; {
+			now += took[r]
+			spent[r] += took[r]
+			r = c.observe(now, bytes[r], took[r])
+		}
+
+		if spent[want] < 10*spent[1-want] {
+			t.Errorf("with rounds of %d bytes on the segments, the routes were used for %v; want route %d", segmentBytes, spent, want)
+		}
+	}
+}
+
 func TestChoiceFollowsTheDiskAndTheLoad(t *testing.T) {
 	var c choice
 	fast, narrow := steady(2*time.Millisecond, 8*time.Millisecond), steady(16*time.Millisecond, 8*time.Millisecond)

@@ -35,7 +35,7 @@ func (c *choice) observeWidth(now time.Duration, p *Plan, took time.Duration) {
 	case c.probe.segments == 0:
 	case took > slowProbe && took.Seconds() > 2*c.cost:
 		c.probe = probe{}
-		c.endTrial(took.Seconds())
+		c.endTrial(took.Seconds(), 0)
 	case 2*p.diverted > c.probe.goal: // A round that fills the last step may be rare.
 		c.probe = probe{}
 		c.start = now // The trial gets a whole window to settle.
