@@ -3,6 +3,7 @@ package wal
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -23,12 +24,14 @@ const (
 	headStart, lastPercent = 33, 92
 	// maxHold is the longest wait of a round. It exceeds the delay that the admission of writes aims at, so writers slow down.
 	maxHold = 250 * time.Millisecond
+	// maxSpaceWait ends a round's waits for space, because the round may have fewer appends for the log than it expects.
+	maxSpaceWait = 2 * time.Second
 )
 
 // allowance is how full the active file may get at the present stage of a checkpoint.
 type allowance struct {
 	percent atomic.Int64 // 0 for no limit
-	left    atomic.Int64 // the segments whose sync has not begun
+	left    atomic.Int64 // the segments that may not be synced yet; math.MaxInt64 while the checkpoint stalls
 	changed chan struct{}
 }
 
@@ -63,22 +66,20 @@ func (l *Log) AwaitCheckpoint() time.Duration {
 // AwaitSpace precedes MakeSpace, with the number of appends that the round still has to add. If they would overflow, it waits
 // for a bounded checkpoint that is about to free the other file, and returns for how long. It gives up after maxHold without progress.
 func (l *Log) AwaitSpace(appends int) time.Duration {
-	if !l.paysToWait(appends) {
-		return 0
-	}
-
-	began := l.o.Clock.Steady()
-	for l.paysToWait(appends) {
+	before := l.round.waited
+	for l.round.waited < maxSpaceWait && l.paysToWait(appends) {
+		began := l.o.Clock.Steady()
 		if !l.awaitProgress() {
-			l.round.gaveUp = true
+			l.allowed.left.Store(math.MaxInt64)
 		}
+		l.round.waited += l.o.Clock.Steady() - began
 	}
-	return l.o.Clock.Steady() - began
+	return l.round.waited - before
 }
 
 // paysToWait reports whether the checkpoint ends before the syncs of so many appends would, which get half of the disk meanwhile.
 func (l *Log) paysToWait(appends int) bool {
-	if !l.round.tight.Load() || l.round.gaveUp || l.allowed.percent.Load() == 0 || l.allowed.left.Load() > 2*int64(appends) {
+	if !l.round.tight.Load() || l.allowed.percent.Load() == 0 || l.allowed.left.Load() > 2*int64(appends) {
 		return false
 	}
 
@@ -156,7 +157,7 @@ func (l *Log) syncBounded(segments []Segment, s schedule) error {
 	syncs.SetLimit(SyncDepth)
 	next := 0
 	for ; next < len(segments) && l.urgent.Load() == 0 && ctx.Err() == nil; next++ {
-		l.allowed.left.Store(int64(len(segments) - next))
+		l.allowed.left.Store(int64(len(segments) - next + SyncDepth))
 		l.allowed.set(from + (lastPercent-from)*int64(next+1)/int64(len(segments)))
 		if next%SyncDepth == 0 {
 			l.awaitTurn(s, next, len(segments))

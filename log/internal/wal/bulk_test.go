@@ -164,6 +164,7 @@ func (d *slowDisk) round(l *Log, number int) error { return d.roundOf(l, number,
 
 func (d *slowDisk) roundOf(l *Log, number, entries int) error {
 	l.AwaitCheckpoint()
+	l.BeginRound()
 
 	operations := 2
 	for i := range entries {
@@ -234,12 +235,14 @@ func TestWideRoundsDoNotOverflow(t *testing.T) {
 func TestWaitForSpaceIsNoLongerThanAnOverflow(t *testing.T) {
 	for name, c := range map[string]struct {
 		appends     int
-		stall       time.Duration
+		stall       time.Duration // of the disk, once
+		busy        bool          // other I/O takes half of the disk
 		least, most time.Duration
 	}{
-		"many appends":   {appends: bulkSegments / 2, least: time.Second, most: 2100 * time.Millisecond},
+		"many appends":   {appends: bulkSegments, least: time.Second, most: maxSpaceWait + maxHold},
 		"few appends":    {appends: bulkSegments / 4},
-		"a stalled disk": {appends: bulkSegments / 2, stall: time.Minute, least: maxHold, most: maxHold + 100*time.Millisecond},
+		"a stalled disk": {appends: bulkSegments, stall: time.Minute, least: maxHold, most: maxHold + 100*time.Millisecond},
+		"a busy disk":    {appends: bulkSegments, busy: true, least: maxSpaceWait, most: maxSpaceWait + maxHold},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var d slowDisk
@@ -249,6 +252,14 @@ func TestWaitForSpaceIsNoLongerThanAnOverflow(t *testing.T) {
 			}
 			synctest.Wait()
 			d.submit(int(300 * c.stall.Seconds()))
+
+			var other sync.WaitGroup
+			defer other.Wait()
+			other.Go(func() {
+				for i := 0; c.busy && i < bulkSegments/SyncDepth; i++ {
+					check(t, d.do(SyncDepth))
+				}
+			})
 
 			if waited := l.AwaitSpace(c.appends) + l.AwaitSpace(c.appends); waited < c.least || waited > c.most {
 				t.Errorf("%s: waited for %v, want %v to %v", name, waited, c.least, c.most)

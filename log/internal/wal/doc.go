@@ -14,8 +14,8 @@
 //	W2  A file's entries stay live until their segments are synced. Files retire in the order in which they were used.
 //	W3  A commit writes whole blocks that hold no live frame, so a torn write cannot harm an earlier commit. Only under
 //	    a bulk load on many segments does it extend the file.
-//	W4  Add and Commit never wait for a checkpoint, AwaitCheckpoint waits at most maxHold, and AwaitSpace only while
-//	    the checkpoint advances. If there is no space, Add returns false and the owner syncs the segment.
+//	W4  Add and Commit never wait for a checkpoint, AwaitCheckpoint waits at most maxHold, and AwaitSpace about
+//	    maxSpaceWait in a round. If there is no space, Add returns false and the owner syncs the segment.
 //	W5  A failed sync is permanent. The files then stay on disk for the next start.
 //	W6  If the log has a directory of its own, entries count as dead only after Pair.Advance. A copy of the log in which
 //	    they are live then no longer matches the data directory, so W1 holds for every log that a start accepts.

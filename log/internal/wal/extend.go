@@ -20,13 +20,13 @@ type roundState struct {
 	begun atomic.Bool // since the last Add
 	tight atomic.Bool // a bulk load's next entry may not fit
 
-	gaveUp bool // AwaitSpace has timed out in this round; only the goroutine of the rounds uses it
+	waited time.Duration // in AwaitSpace; only the goroutine of the rounds uses it
 }
 
 // BeginRound precedes the entries of a commit round.
 func (l *Log) BeginRound() {
 	l.round.begun.Store(true)
-	l.round.gaveUp = false
+	l.round.waited = 0
 }
 
 // noteDemandLocked precedes the addition of an entry of n bytes. Under a bulk load it lets commits extend the active file,
