@@ -40,7 +40,7 @@ type choice struct {
 	chosen   route
 	cost     float64 // moving average of the chosen route; 0 if unknown
 	rate     float64 // likewise, in bytes per second
-	lostAt   float64 // the cost of the last trial, if it lost; otherwise 0
+	lostAt   float64 // the cost of the last trial, if it lost by that; otherwise 0
 	stale    int     // windows in a row against which that trial would have won
 	trial    bool
 	probe    probe // the first part of a trial
@@ -123,17 +123,17 @@ func (c *choice) wins(other, chosen float64) bool {
 // endTrial trusts a win of the write-ahead log only briefly, because a trial may end before its first checkpoint.
 // For the same reason, the trials from the other route grow rarer whether they win or not.
 func (c *choice) endTrial(cost, rate float64) {
-	if c.wins(cost, c.cost) && rate < leastRateRatio*c.rate {
-		cost = c.cost / leastRateRatio
-	}
-
 	ratio, patience := cost/c.cost, &c.patience[c.chosen]
 	*patience = int(min(max(2*float64(max(*patience, minPatience)), patiencePerLoss*(ratio-1)), maxPatience))
 	c.trial, c.windows = false, 0
 	c.widest = 0
 	c.lostAt, c.stale = cost, 0
-	if c.settling = !c.wins(cost, c.cost); !c.settling {
+	if c.settling = !c.wins(cost, c.cost); c.settling {
+		return
+	}
+
+	c.lostAt = 0
+	if c.settling = rate < leastRateRatio*c.rate; !c.settling {
 		c.chosen, c.cost, c.rate, c.patience[viaWAL] = 1-c.chosen, cost, rate, 0
-		c.lostAt = 0
 	}
 }

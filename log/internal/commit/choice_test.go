@@ -64,7 +64,7 @@ func TestChoiceRejectsShorterRoundsAtLessThanHalfTheRate(t *testing.T) {
 
 		var c choice
 		var spent [2]time.Duration
-		for r, now := viaWAL, time.Duration(0); now < time.Minute; {
+		for r, now := viaWAL, time.Duration(0); now < 5*time.Minute; {
 			now += took[r]
 			spent[r] += took[r]
 			r = c.observe(now, bytes[r], took[r])
