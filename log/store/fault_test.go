@@ -159,6 +159,32 @@ func TestWriteError(t *testing.T) {
 	appendTo(t, l, values(1, "c"))
 }
 
+// Linux reports a failed write to only one sync of a file, which may be that of a checkpoint.
+func TestRoundAcknowledgesNothingAfterAnotherSyncFailed(t *testing.T) {
+	fsys := vfs.Inject(vfs.Memory())
+	s := openStore(t, testOptions(t, fsys, clock.NewManual(testStart)))
+	l := openLog(t, s, 1, Config{Strict: true})
+
+	resume := make(chan struct{})
+	s.janitor.post(func() { <-resume }) // It would take the log offline, sooner or later.
+	fsys.Hook(func(op vfs.Op, name string) error {
+		if op == vfs.OpSync && path.Ext(name) == ".log" {
+			_ = s.fail(syscall.EIO)
+		}
+		return nil
+	})
+
+	appendTo(t, l, values(1, "a"))
+	if err := s.committer.Flush(&l.rounds); !errors.Is(err, syscall.EIO) || l.SyncedOffset() != 0 {
+		t.Errorf("the round reported %v, and the log is synced up to %d", err, l.SyncedOffset())
+	}
+
+	close(resume)
+	if err := s.Close(); !errors.Is(err, syscall.EIO) {
+		t.Errorf("Close: %v", err)
+	}
+}
+
 // TestSyncError stops the whole directory: nobody tries a sync again (rulings 5, 6).
 func TestSyncError(t *testing.T) {
 	for _, op := range []vfs.Op{vfs.OpSync, vfs.OpSyncFS} {

@@ -285,6 +285,9 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 	if err := c.syncer.sync(&c.plan); err != nil {
 		return c.o.Fail(fmt.Errorf("sync: %w", err))
 	}
+	if err := c.o.Err(); err != nil { // A checkpoint may have taken the error of a segment that this round has synced.
+		return err
+	}
 
 	now := c.o.Clock.Steady()
 	c.observe(round{
