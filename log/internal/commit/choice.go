@@ -92,7 +92,9 @@ func (c *choice) endWindow(rate float64) {
 		c.cost += (cost - c.cost) / 4
 		c.rate += (rate - c.rate) / 4
 		c.windows++
-		c.reviewLoss(cost)
+		if c.reviewLoss(cost); c.stale > 0 { // The disk has changed, so older rates say nothing.
+			c.rate = rate
+		}
 		c.trial = c.cost > 0 && (c.windows >= max(c.patience[c.chosen], minPatience) || c.stale >= minPatience)
 		c.settling = c.trial
 		if c.trial && c.chosen == viaWAL && c.widest > 4*firstProbe {

@@ -76,6 +76,16 @@ func TestChoiceRejectsShorterRoundsAtLessThanHalfTheRate(t *testing.T) {
 	}
 }
 
+func TestChoiceSoonLeavesTheLogOnAVolumeThatIsThrottled(t *testing.T) {
+	const ms = time.Millisecond
+	var c choice
+	segmentShare(&c, steady(ms, 3*ms), 1<<20)
+
+	if got := segmentShare(&c, steady(17*ms, 8*ms), 1<<20); got < 0.96 {
+		t.Errorf("%.3f of the time bypassed the write-ahead log", got)
+	}
+}
+
 func TestChoiceFollowsTheDiskAndTheLoad(t *testing.T) {
 	var c choice
 	fast, narrow := steady(2*time.Millisecond, 8*time.Millisecond), steady(16*time.Millisecond, 8*time.Millisecond)
