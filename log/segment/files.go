@@ -161,7 +161,7 @@ func (s *Segment) SyncAll() error {
 			err = cerr
 		}
 		if err != nil {
-			return s.errorf("sync: %w", err)
+			return s.errorf("%w: %w", ErrSyncFailed, err)
 		}
 	}
 	return nil

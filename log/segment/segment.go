@@ -28,6 +28,8 @@ var (
 	ErrSealed = errors.New("segment is sealed")
 	// ErrGone: the segment was closed or deleted and its last reader has left.
 	ErrGone = errors.New("segment is gone")
+	// ErrSyncFailed marks the error of a sync in SyncAll, as opposed to one of opening or writing a file.
+	ErrSyncFailed = errors.New("sync failed")
 	// ErrNotFound: the segment holds no such offset.
 	ErrNotFound = errors.New("offset not in segment")
 )

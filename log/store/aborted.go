@@ -69,11 +69,21 @@ func (l *Log) rebuildAborted(segs ...*segment.Segment) error {
 		if !seg.Sealed() {
 			continue
 		}
-		if err := errors.Join(seg.SyncAll(), l.store.fs.SyncDir(l.dir)); err != nil {
+		if err := l.syncWithIndexes(seg); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// syncWithIndexes makes a segment durable with its list of aborted transactions. A failed sync stops the directory, because
+// a retry would succeed without the lost bytes.
+func (l *Log) syncWithIndexes(seg *segment.Segment) error {
+	err := seg.SyncAll()
+	if errors.Is(err, segment.ErrSyncFailed) {
+		return stepFailed(l, "segment", err)
+	}
+	return errors.Join(err, l.store.fs.SyncDir(l.dir))
 }
 
 // repairAborted rebuilds a list that a reader has found corrupt, unless another reader has done so meanwhile.

@@ -185,6 +185,28 @@ func TestRoundAcknowledgesNothingAfterAnotherSyncFailed(t *testing.T) {
 	}
 }
 
+func TestFailedSyncOfAbortedTransactionsIsNotRetried(t *testing.T) {
+	for op, stops := range map[vfs.Op]bool{vfs.OpSync: true, vfs.OpOpen: false} {
+		fsys := vfs.Inject(vfs.Memory())
+		o := testOptions(t, fsys, clock.NewManual(testStart))
+		o.Manual = true
+		s := openStore(t, o)
+		l := openLog(t, s, 1, Config{})
+		appendTo(t, l, produced(2, 0, true, "a"))
+		mark(t, l, batch.Abort, 2)
+		commitAll(t, l)
+
+		fsys.Add(vfs.Rule{Op: op, Glob: "*.txnindex", Err: syscall.EIO})
+		err := l.flushIndexes(l.list.Local()[0])
+		if !errors.Is(err, syscall.EIO) || (s.Err() != nil) != stops {
+			t.Errorf("%v: the indexes reported %v, and the directory %v", op, err, s.Err())
+		}
+		if err := s.Close(); (err != nil) != stops {
+			t.Errorf("%v: Close reported %v", op, err)
+		}
+	}
+}
+
 // TestSyncError stops the whole directory: nobody tries a sync again (rulings 5, 6).
 func TestSyncError(t *testing.T) {
 	for _, op := range []vfs.Op{vfs.OpSync, vfs.OpSyncFS} {

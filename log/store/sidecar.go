@@ -392,5 +392,5 @@ func (l *Log) flushIndexes(seg *segment.Segment) error {
 	if err != nil || last < 0 {
 		return err
 	}
-	return errors.Join(seg.SyncAll(), l.store.fs.SyncDir(l.dir))
+	return l.syncWithIndexes(seg)
 }
