@@ -232,6 +232,29 @@ func TestWideRoundsDoNotOverflow(t *testing.T) {
 	})
 }
 
+// Admission learns of a slow disk only from a round that has waited, so the first wait must come before the file is half full.
+func TestRoundWaitsIfOneLikeTheLastWouldOutrunTheCheckpoint(t *testing.T) {
+	for entries, want := range map[int]time.Duration{100: 0, 250: maxHold} {
+		synctest.Test(t, func(t *testing.T) {
+			var d slowDisk
+			l := d.start(t, 2*heavySize)
+			for i := 0; l.allowed.percent.Load() == 0; i++ {
+				l.Add(bulkEntry(i), &d)
+				check(t, l.Commit())
+				synctest.Wait()
+			}
+
+			for i := range entries {
+				l.Add(bulkEntry(i), &d)
+			}
+			check(t, l.Commit())
+			if waited := l.AwaitCheckpoint(); waited != want {
+				t.Errorf("after %d entries, the next round waited for %v, want %v", entries, waited, want)
+			}
+		})
+	}
+}
+
 func TestWaitForSpaceIsNoLongerThanAnOverflow(t *testing.T) {
 	for name, c := range map[string]struct {
 		appends     int

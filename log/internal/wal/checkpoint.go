@@ -242,7 +242,7 @@ func (l *Log) prepare(f *file, size int64) error {
 	defer l.mu.Unlock()
 	f.stale, f.segments, f.since = f.segments, make(map[SegmentID]Segment), l.o.Clock.Now()
 	f.size, f.staleEnd, f.end, f.saved, f.full = size, min(f.end, size), firstFrame, 0, false
-	f.limit = 0
+	f.limit, f.lastCommit = 0, 0
 	if l.mu.retiring = nil; l.mu.active == nil {
 		l.mu.active = f
 	} else {

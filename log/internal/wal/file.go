@@ -36,6 +36,8 @@ type file struct {
 
 	segments map[SegmentID]Segment // those with live entries; Log.mu guards changes
 	stale    map[SegmentID]Segment // those of the previous use
+
+	lastCommit int64 // its bytes without compression
 }
 
 // used is where the next frame would begin without compression. It decides when the file is full, so that its size bounds

@@ -288,6 +288,7 @@ func (l *Log) commitLocked() error {
 		f.size = f.end
 	}
 
+	f.lastCommit = plain
 	f.full = f.full || f.used()+2*plain > f.capacity()
 	l.load.observe(f)
 	l.activeTime.Store(int64(l.timeFor(f)))

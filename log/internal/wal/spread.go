@@ -16,7 +16,7 @@ const (
 
 // load is what a checkpoint knows of the commits, without waiting for their lock.
 type load struct {
-	percent    atomic.Int64  // how full the active file is
+	percent    atomic.Int64  // how full the active file will be after another commit like the last
 	awaited    atomic.Int64  // the percentage at which the checkpoint's next turn begins
 	turn       chan struct{} // makes awaitTurn look again
 	heavyUntil atomic.Int64  // on the monotonic clock
@@ -28,7 +28,7 @@ type load struct {
 func (d *load) observe(f *file) {
 	percent := int64(100)
 	if f != nil && !f.full && !f.broken {
-		percent = 100 * f.used() / f.capacity()
+		percent = 100 * (f.used() + f.lastCommit) / f.capacity()
 	}
 
 	d.percent.Store(percent)
